@@ -1,14 +1,16 @@
 """`hubex demo`: runs a hub on this machine and plays two scenarios through it.
 
-The hub then stays up, so that the user can send messages of their own.
+The hub then stays up, so that the user can send messages of their own. With --serve, nothing is
+played, and a program is told how to reach the hub (docs/reference/throw-away-hub.md).
 """
 
 import asyncio
 import signal
 import time
+from collections.abc import Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
@@ -16,23 +18,29 @@ from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.local_broker import install_broker
 from cli.parts.terminal import echo
 from clientlib.compose import sample_case
-from clientlib.connect import ClientError
+from clientlib.connect import ClientError, directory_in_force
 from clientlib.language import translate
 from demo.advice import advice_for, advice_for_mesh
+from demo.description import described, remove_stale_description
 from demo.files import CAST, EDITOR, VHOSTS
-from demo.hub import DemoHub
+from demo.hub import DemoHub, Site
 from demo.log_tail import LogTail
 from demo.mesh import linked_hubs
 from demo.mesh import play as play_mesh
 from demo.play import SAMU, SDIS, StepMissing, play
 from demo.script import ControlRoom
 from demo.story import Handled, play_demo_story
+from demo.throwaway import Listening, ThrowawayHub
+from demo.vendor import DEFAULT_PACK, NAME, vendor_clients, vendor_site
 from deploy.local import BrokerNotFound, LocalClusterError, state_root
 from router.broker.management import ManagementError
+from router.core.directory.clients import Format
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.sections import host_and_port
 from router.tls.contexts import PkiError
+
+_ERRORS: Final = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
 
 
 def register(app: typer.Typer) -> None:
@@ -58,6 +66,52 @@ def demo(
     root: Annotated[
         Path | None, typer.Option(help="Where the demo keeps its folder; by default .hubex.")
     ] = None,
+    serve: Annotated[
+        bool,
+        typer.Option(
+            "--serve",
+            help="Play nothing: start an empty hub for your tests, with new keys, and describe it "
+            f"in {NAME}/hub.json under --root.",
+        ),
+    ] = False,
+    client: Annotated[
+        str | None,
+        typer.Option(metavar="ID", help=f"With --serve: your client's id; by default {EDITOR.id}."),
+    ] = None,
+    format: Annotated[
+        Format | None,
+        typer.Option(
+            help="With --serve: the format that your client receives; by default json for ids in "
+            "fr.health, and xml for others."
+        ),
+    ] = None,
+    pack: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME",
+            help=f"With --serve: your client's version of the models; by default {DEFAULT_PACK}.",
+        ),
+    ] = None,
+    amqp_port: Annotated[
+        int | None,
+        typer.Option(
+            min=1, max=65_535, help="With --serve: the port for clients; by default a free one."
+        ),
+    ] = None,
+    pages_port: Annotated[
+        int | None,
+        typer.Option(
+            min=1, max=65_535, help="With --serve: the web pages' port; by default a free one."
+        ),
+    ] = None,
+    expose: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME",
+            help="With --serve: open those two ports to other machines, which reach this one by "
+            "that name or address.",
+        ),
+    ] = None,
 ) -> None:
     """A SAMU is a medical emergency control room. The demo first follows one message and its
     acknowledgement, in ten steps. It then plays a whole rescue between control rooms that use
@@ -66,17 +120,75 @@ def demo(
     With --once, the exit code is 0 only if every message arrived.
     """
     _obey_signals()
-    errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
+    root = root or state_root()
     if mesh and no_tls:
         fail("--mesh needs certificates: leave out --no-tls")
+    if serve and (once or mesh):
+        fail(f"--serve plays nothing: leave out {'--once' if once else '--mesh'}")
+    if not serve:
+        _refuse_without_serve(
+            {
+                "--client": client,
+                "--format": format,
+                "--pack": pack,
+                "--amqp-port": amqp_port,
+                "--pages-port": pages_port,
+                "--expose": expose,
+            }
+        )
+    with failing(*_ERRORS):
+        if serve:
+            site = vendor_site(client, format, pack)
+            _serve(root, site, Listening(amqp_port, pages_port, expose), tls=not no_tls)
+        elif mesh:
+            _mesh(root, once)
+        else:
+            _story(root, once, tls=not no_tls)
+
+
+def _refuse_without_serve(options: Mapping[str, object]) -> None:
+    for name, value in options.items():
+        if value is not None:
+            fail(f"{name} is for a throw-away hub: add --serve")
+
+
+def _serve(root: Path, site: Site, listening: Listening, *, tls: bool) -> None:
+    """Run a throw-away hub until a signal comes."""
+    hub = ThrowawayHub(root, echo, tls=tls, site=site, listening=listening)
+    # At once, because a job may be waiting for the file already, and a download takes long.
+    remove_stale_description(hub.folder)
     install_broker()
-    if mesh:
-        with failing(*errors):
-            _mesh(root or state_root(), once)
-        return
-    with failing(*errors), DemoHub(root or state_root(), echo, tls=not no_tls) as hub:
+    with hub:
+        clients = tuple(client.id for client in vendor_clients(site))
+        # The pages have no TLS, so no operator's token may cross a network.
+        token = _invite(hub.config, clients, is_operator=not listening.is_exposed)
+        hub.open_pages()
+        kits = _write_kits(hub, site)
+        hub.wait_ready()
+        with described(hub, site, kits, token) as file:
+            _stay_up([translate(f"Le hub est prêt : {file}", f"The hub is ready: {file}")], hub)
+        echo(translate("Arrêt…", "Stopping…"))
+
+
+def _write_kits(hub: DemoHub, site: Site) -> dict[str, Path]:
+    """Write the kits of the vendor's clients. Return, by id, the kit for a client's first vhost."""
+    from cli.parts.kit import write_kit  # only --serve needs it
+
+    version = asyncio.run(directory_in_force(hub.config))
+    kits = {}
+    for client in vendor_clients(site):
+        folder = hub.folder / "kits" / client.id
+        write_kit(hub.config, version, client.id, folder)
+        kits[client.id] = folder if len(client.vhosts) == 1 else folder / client.vhosts[0]
+    return kits
+
+
+def _story(root: Path, once: bool, *, tls: bool) -> None:
+    install_broker()
+    with DemoHub(root, echo, tls=tls) as hub:
         if not once:
             hub.open_pages()
+        hub.wait_ready()
         try:
             played = _play(hub)
         except StepMissing as missing:
@@ -133,6 +245,7 @@ def _show_on_pages(config: Config, played: list[Handled]) -> None:
 
 
 def _mesh(root: Path, once: bool) -> None:
+    install_broker()
     with linked_hubs(root, echo) as hubs:
         fire, health = hubs
         echo("")
@@ -158,19 +271,22 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 def _invitation(config: Config) -> str:
     """Return an invitation link to the web pages, which first show the demo's rescue scenario.
 
-    The link lets its holder act as the demo's clients and as an operator. The demo's earlier links
-    are revoked.
+    The link lets its holder act as the demo's clients and as an operator.
     """
-    from web.shared.access import Access  # only a demo that stays up needs it
-
-    access = Access(config.ihm.file)
-    access.revoke("demo")
     rescue = (
         CAST[role].id for role in (ControlRoom.SAMU, ControlRoom.FIRE, ControlRoom.SECOND_SAMU)
     )
-    token = access.invite("demo", (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
-    access.close()
+    token = _invite(config, (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
     return f"{config.ihm.address}/#{token}"
+
+
+def _invite(config: Config, clients: tuple[str, ...], *, is_operator: bool) -> str:
+    """Revoke the demo's earlier invitations, and return the token of a new one."""
+    from web.shared.access import Access  # only a demo that stays up needs it
+
+    with closing(Access(config.ihm.file)) as access:
+        access.revoke("demo")
+        return access.invite("demo", clients, is_operator)
 
 
 def _obey_signals() -> None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from operator import attrgetter
 from pathlib import Path
-from typing import IO, Final, Self
+from typing import IO, Any, Final, Self
 
 from msgspec import Struct
 
@@ -43,6 +43,7 @@ from router.settings.config import Config, load_config
 from router.settings.strict import SettingsError
 
 ADDRESS: Final = "127.0.0.1"
+LOCK: Final = "demo.lock"
 READY_SECONDS: Final = 60.0
 STOP_SECONDS: Final = 10.0
 WORDS: Final = ("ihm", "watch", "run")
@@ -70,8 +71,9 @@ ALONE: Final = Site()
 class DemoHub:
     """A context manager that starts a demo hub on entry, and stops it on exit.
 
-    Entering raises ClientError, SettingsError, ManagementError, LocalClusterError, BrokerNotFound
-    or OSError.
+    Entering waits for the broker, but not for the router, so that the caller can work meanwhile:
+    see `wait_ready`. It raises ClientError, SettingsError, ManagementError, LocalClusterError,
+    BrokerNotFound or OSError.
     """
 
     def __init__(
@@ -103,8 +105,7 @@ class DemoHub:
         self._processes: list[HubexProcess] = []
 
     def __enter__(self) -> Self:
-        self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._only_one()
+        self._lock = lock_folder(self.folder)
         try:
             self._set_up()
         except BaseException:
@@ -126,10 +127,15 @@ class DemoHub:
     def open_pages(self) -> None:
         """Start `hubex watch` and the web pages (`hubex ihm`), which show events from now on.
 
-        Raises LocalClusterError if either process does not answer.
+        This does not wait for them: see `wait_ready`.
         """
-        self._start("watch", self.config.watch.port, "/livez")
+        self._start("watch", self.config.watch.port, "/readyz")
         self._start("ihm", self.config.ihm.port, "/livez")
+
+    def wait_ready(self) -> None:
+        """Wait until each started process answers. Raises LocalClusterError."""
+        for started in self._processes:
+            started.wait_ready(READY_SECONDS)
 
     def check(self) -> None:
         """Raise LocalClusterError if a process of the hub has ended."""
@@ -137,17 +143,6 @@ class DemoHub:
             started.check()
 
     # ---- setting up ------------------------------------------------------------------------------
-
-    def _only_one(self) -> None:
-        """Lock the demo's folder. Raises ClientError if another demo is running in it."""
-        self._lock = (self.folder / "demo.lock").open("a")
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            self._lock.close()
-            raise ClientError(
-                f"another demo is running in {self.folder}: end it there by Ctrl-C"
-            ) from None
 
     def _set_up(self) -> None:
         self._end_processes()
@@ -198,7 +193,6 @@ class DemoHub:
             ready_page=ready_page,
         )
         self._processes.append(started)
-        started.wait_ready(READY_SECONDS)
 
     def _tag(self, word: str) -> str:
         return f"{self.folder}/{word}"
@@ -218,18 +212,21 @@ class DemoHub:
             cluster = LocalCluster.new(self._root, self._site.name, cluster.layout.shape)
         return cluster
 
-    def _write_files(self) -> None:
-        self.cluster.write_config(
-            self.config_path,
-            hub={"id": self._site.hub_id},
-            ihm={
+    def _settings(self) -> dict[str, dict[str, Any]]:
+        """Return the sections of the configuration that differ from a local cluster's."""
+        return {
+            "hub": {"id": self._site.hub_id},
+            "ihm": {
                 "vhosts": [vhost.name for vhost in self._site.vhosts],
                 "robots": [robot.id for robot in ROBOTS if robot in self._site.clients],
             },
-            log={"target": str(self.log_path)},
-            workers={"count": self._site.workers, "drain_seconds": 5},
-            topology=small_topology(self.folder),
-        )
+            "log": {"target": str(self.log_path)},
+            "workers": {"count": self._site.workers, "drain_seconds": 5},
+            "topology": small_topology(self.folder),
+        }
+
+    def _write_files(self) -> None:
+        self.cluster.write_config(self.config_path, **self._settings())
         # Ignore the shell's environment variables, so that they cannot change the demo.
         self.config = load_config(self.config_path, {})
         path = self.config.directory.file
@@ -290,6 +287,23 @@ class DemoHub:
                 processes.wait_gone(left, tag, STOP_SECONDS)
         for started in self._processes:
             started.__exit__()
+
+
+def lock_folder(folder: Path) -> IO[str]:
+    """Create a demo's folder, and lock it until the returned file is closed.
+
+    Raises ClientError if another demo is running in it.
+    """
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    lock = (folder / LOCK).open("a")
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        lock.close()
+        raise ClientError(
+            f"another demo is running in {folder}: end it there by Ctrl-C, or give another --root"
+        ) from None
+    return lock
 
 
 @contextmanager

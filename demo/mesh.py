@@ -62,6 +62,8 @@ def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHu
         DemoHub(root, say, site=FIRE) as fire,
         DemoHub(root, say, site=HEALTH, partner=fire) as health,
     ):
+        fire.wait_ready()
+        health.wait_ready()
         yield fire, health
 
 

@@ -1,0 +1,158 @@
+"""`hubex demo --serve`: a vendor's job learns all from hub.json, and nothing else is opened."""
+
+import json
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from demo.hub import WORDS
+from demo.vendor import NAME
+from deploy.local import processes
+from deploy.local.ports import free_base_port
+from tests.support.hub import HUBEX, started
+from tests.support.needs import RABBITMQ
+from tests.support.pages import page
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
+
+pytestmark = pytest.mark.needs(RABBITMQ)
+
+SECONDS = 280
+OWN = "fr.health.samu380"
+PUBLIC_NAME = "hub.example"
+
+
+def processes_of(root: Path) -> list[tuple[processes.Process, str]]:
+    folder = root.resolve() / NAME
+    tags = (str(folder), *(f"{folder}/{word}" for word in WORDS))
+    return [(found, tag) for tag in tags for found in processes.find(tag)]
+
+
+@contextmanager
+def serving(root: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
+    try:
+        with started("demo", "--serve", "--root", str(root), *options) as running:
+            yield running
+    finally:
+        for found, tag in processes_of(root):
+            processes.send(found, tag, signal.SIGKILL)
+
+
+def description(root: Path, running: subprocess.Popen[str]) -> dict:
+    """Wait for the file of this very demo."""
+
+    def look() -> dict | None:
+        assert running.poll() is None, running.communicate()
+        with suppress(FileNotFoundError):
+            hub = json.loads((root / NAME / "hub.json").read_text())
+            return hub if hub["pid"] == running.pid else None
+        return None
+
+    return wait_until("the hub is ready", look, SECONDS)
+
+
+def stop_cleanly(root: Path, running: subprocess.Popen[str]) -> None:
+    running.terminate()
+    _, errors = running.communicate(timeout=SECONDS)
+    assert (running.returncode, errors) == (0, "")
+    assert processes_of(root) == []
+    assert not (root / NAME / "hub.json").exists()
+
+
+def beyond_loopback(root: Path) -> set[tuple[str, int]]:
+    listening = set()
+    for found, _ in processes_of(root):
+        with suppress(psutil.NoSuchProcess):
+            sockets = psutil.Process(found.pid).net_connections()
+            listening |= {tuple(each.laddr) for each in sockets if each.status == "LISTEN"}
+    assert listening
+    return {place for place in listening if place[0] not in ("127.0.0.1", "::1")}
+
+
+def me(hub: dict) -> dict:
+    status, text = page(int(hub["pages"].rpartition(":")[2]), "/api/me", hub["token"])
+    assert status == 200, text
+    return json.loads(text)
+
+
+def exchange_with_the_robot(kit: Path) -> None:
+    """Run the kit's client until a robot has acknowledged its sample and answered it."""
+    log = kit / "said"
+    with (
+        log.open("w") as output,
+        subprocess.Popen([sys.executable, "-u", kit / "client.py"], stdout=output) as client,
+    ):
+        try:
+            for words in (f"acquitté {OWN}_", "reçu message fr.health.robot"):
+                wait_until(words, lambda words=words: words in log.read_text())
+        finally:
+            client.kill()
+
+
+def test_two_hubs_run_side_by_side_and_only_the_exposed_one_opens_two_ports(tmp_path: Path) -> None:
+    private_root, exposed_root = tmp_path / "private", tmp_path / "exposed"
+    with serving(private_root, "--client", OWN, "--format", "xml", "--pack", "v2") as first:
+        private = description(private_root, first)
+        own, peer, _ = private["clients"]
+        packs = {vhost["name"]: vhost["pack"] for vhost in private["vhosts"]}
+        assert (own["id"], own["format"]) == (OWN, "xml")
+        assert [packs[name] for name in own["vhosts"]] == ["v2"]
+        assert beyond_loopback(private_root) == set()
+        assert me(private)["is_operator"]
+
+        amqp_port = free_base_port("0.0.0.0")
+        pages_port = amqp_port + 1
+        ports = "--amqp-port", str(amqp_port), "--pages-port", str(pages_port)
+        with serving(exposed_root, "--expose", PUBLIC_NAME, *ports) as second:
+            exposed = description(exposed_root, second)
+            assert beyond_loopback(exposed_root) == {
+                ("0.0.0.0", amqp_port),
+                ("0.0.0.0", pages_port),
+            }
+            assert (exposed["amqp"]["host"], exposed["amqp"]["port"]) == (PUBLIC_NAME, amqp_port)
+            assert exposed["invitation"] == f"http://{PUBLIC_NAME}:{pages_port}/#{exposed['token']}"
+            assert not me(exposed)["is_operator"]
+            kit = Path(exposed["clients"][0]["kit"])
+            assert f'HOST = "{PUBLIC_NAME}"' in (kit / "client.py").read_text()
+            tls = ssl.create_default_context(cafile=exposed["amqp"]["ca_file"])
+            tls.load_cert_chain(kit / "certificat.pem", kit / "cle.pem")
+            # A listener on 127.0.0.1 alone would not answer on this address of the machine.
+            with (
+                socket.create_connection(("127.0.0.2", amqp_port), PATIENCE_SECONDS) as plain,
+                tls.wrap_socket(plain, server_hostname=PUBLIC_NAME) as secured,
+            ):
+                assert ("DNS", PUBLIC_NAME) in secured.getpeercert()["subjectAltName"]
+            stop_cleanly(exposed_root, second)
+
+        exchange_with_the_robot(Path(own["kit"]))
+        sample = Path(peer["kit"], "exemples", "RS-EDA.json")
+        send = "send", sample, "--as", peer["id"], "--to", OWN, "--config", private["config"]
+        subprocess.run([*HUBEX, *send], check=True, capture_output=True, timeout=SECONDS)
+        stop_cleanly(private_root, first)
+
+
+@pytest.mark.long
+def test_a_start_after_a_kill_takes_the_same_ports_and_keeps_no_key(tmp_path: Path) -> None:
+    def secrets(hub: dict) -> set[str]:
+        files = hub["amqp"]["ca_file"], f"{hub['clients'][0]['kit']}/cle.pem"
+        return {hub["token"], *(Path(file).read_text() for file in files)}
+
+    port = free_base_port("127.0.0.1")
+    options = "--client", OWN, "--amqp-port", str(port), "--pages-port", str(port + 1)
+    with serving(tmp_path, *options) as killed:
+        before = secrets(description(tmp_path, killed))
+        killed.kill()
+        killed.wait()
+        with serving(tmp_path, *options) as running:
+            hub = description(tmp_path, running)
+            assert hub["amqp"]["port"] == port
+            assert before.isdisjoint(secrets(hub))
+            exchange_with_the_robot(Path(hub["clients"][0]["kit"]))
+            stop_cleanly(tmp_path, running)
