@@ -16,6 +16,31 @@ RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \
  && /opt/hubex/bin/pip install --no-cache-dir --no-deps --no-index /dist/*.whl \
  && /opt/hubex/bin/hubex schemas check
 
+# The RabbitMQ that `hubex demo` would download. Its installer stays in this stage.
+FROM build AS demo-broker
+RUN XDG_CACHE_HOME=/opt/cache /opt/hubex/bin/python -P -m deploy.local.broker_install
+
+# `docker build --target demo`: a throw-away hub with its broker (docs/reference/throw-away-hub.md).
+FROM python:3.14-slim-bookworm AS demo
+RUN groupadd --gid 10001 hubex \
+ && useradd --system --uid 10001 --gid hubex --home-dir /nonexistent --shell /usr/sbin/nologin hubex \
+ && install -d -o hubex -g hubex /hubex
+COPY --from=demo-broker /opt/cache /opt/cache
+COPY --from=build /opt/hubex /opt/hubex
+ENV PATH=/opt/hubex/bin:$PATH \
+    PYTHONUNBUFFERED=1 \
+    XDG_CACHE_HOME=/opt/cache \
+    HUBEX_CONFIG=/hubex/demo-serve/hubex.toml
+WORKDIR /hubex
+USER 10001
+EXPOSE 5671 9449
+HEALTHCHECK --interval=5s --timeout=20s --start-period=120s CMD test -f /hubex/demo-serve/hub.json && hubex health
+# An option that is given again takes the later value, so the container's arguments can change these.
+ENTRYPOINT ["hubex", "demo", "--serve", "--root", "/hubex", \
+    "--amqp-port", "5671", "--pages-port", "9449", "--expose", "localhost"]
+CMD []
+
+# The last stage is the default target.
 FROM python:3.14-slim-bookworm
 # Docker gives a new volume the owner of the folder that it covers: so deploy/compose.yaml needs no root.
 RUN groupadd --gid 10001 hubex \

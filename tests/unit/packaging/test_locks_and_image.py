@@ -87,5 +87,5 @@ def test_the_docker_image_includes_the_needed_paths_and_runs_hubex_as_an_unprivi
     )
     assert {"docs/protocol.md", "docs/fr"} <= copied
     assert [name for name in copied if not (ROOT / name).exists()] == []
-    assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"]
+    assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"] * 2
     assert lines[-2:] == ['ENTRYPOINT ["hubex"]', 'CMD ["run"]']
