@@ -97,6 +97,7 @@ KUSTOMIZE: Final = Need(
     lambda: _has(f"{sys.prefix}/bin/kustomize"),
 )
 OPENSSL: Final = Need("the command openssl", "openssl", lambda: _has("openssl"))
+JQ: Final = Need("the commands jq and curl", "jq curl", lambda: _has("jq", "curl"))
 SYSTEMD: Final = Need("the command systemd-analyze", "systemd", lambda: _has("systemd-analyze"))
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))

@@ -20,6 +20,7 @@ WHOLLY_TRANSLATED = (
     "protocol.md",
     "how-to/editors/run-the-acceptance-book.md",
     "how-to/editors/test-with-the-robot.md",
+    "how-to/editors/test-in-ci.md",
 )
 
 
@@ -66,7 +67,7 @@ def digest_of(english: str, french: str) -> str:
 def facts_in(text: str) -> Counter[str]:
     """Count what no translation changes: blocks of code without their comments, code spans, and
     numbers."""
-    blocks = [re.sub(r" +# .*", "", block) for block in FENCE.findall(text)]
+    blocks = [re.sub(r"(?m)(^| +)# .*", "", block) for block in FENCE.findall(text)]
     prose = re.sub(r"]\([^)]*\)", "]", " ".join(FENCE.sub("", text).split()))
     return Counter([*blocks, *re.findall(r"`[^`]+`|\d+", prose)])
 
