@@ -18,6 +18,7 @@ from router.core.directory.version import (
 )
 from router.directory.file import DirectoryFile
 from router.observe.audit import AuditFact
+from router.settings.packs import Packs
 from router.settings.strict import SettingsError
 
 Say = Callable[[str], None]
@@ -90,7 +91,7 @@ class Options(Struct, frozen=True):
     - `urgent` goes ahead even if the audit log cannot be written, if foreign policies overrule the
       hub's, or if the broker's version is one that the hub refuses.
     - `read_packs` checks this machine's model packs, and stores their digests in the version. The
-      first version always does so.
+      first version always does so. `packs` has those that the caller has loaded already.
     - `members` first creates the missing members (replicas) of quorum queues and streams.
     - `file` is the directory file being applied. An outdated file cannot unblock a client.
     - `unblocks` names a client to let in even though the directory is lost and the broker's
@@ -106,6 +107,7 @@ class Options(Struct, frozen=True):
     force: bool = False
     urgent: bool = False
     read_packs: bool = False
+    packs: Packs | None = None
     members: bool = False
     file: DirectoryFile | None = None
     unblocks: str = ""

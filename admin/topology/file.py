@@ -27,6 +27,7 @@ from router.directory.file import (
 from router.http_client import reused_connections
 from router.settings.config import Config
 from router.settings.files import locked
+from router.settings.packs import Packs
 from router.settings.strict import SettingsError, SettingsFault
 
 
@@ -141,6 +142,7 @@ def apply(
     progress: Callable[[str, float], None] | None = None,
     counts_rights: bool = False,
     review: Callable[[Planned], None] | None = None,
+    packs: Packs | None = None,
 ) -> Applied:
     """Apply the directory file: this is `hubex topology apply`.
 
@@ -154,6 +156,7 @@ def apply(
         options = Options(
             force=force,
             read_packs=True,
+            packs=packs,
             members=True,
             file=file,
             progress=progress,

@@ -5,7 +5,6 @@ trial must never stop a hub from starting (docs/how-to/install-models.md).
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
@@ -30,13 +29,12 @@ class CheckedPacks(Struct, frozen=True):
 
 
 def check_packs(
-    folder: Path, wanted: Content, stored: Content, applied_digests: Mapping[str, str]
+    packs: Packs, wanted: Content, stored: Content, applied_digests: Mapping[str, str]
 ) -> CheckedPacks:
-    """Load each pack that `wanted` names, from those that are shipped and those in `folder`.
+    """Load each pack that `wanted` names.
 
     `stored` is the directory in force, or the one that is being restored.
     """
-    packs = Packs(folder)
     digests = dict[str, str]()
     manifests = dict[str, Manifest]()
     errors = dict[str, PacksError]()

@@ -65,6 +65,7 @@ from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
 from router.observe.person import command_person
 from router.settings.config import Config
+from router.settings.packs import Packs
 from router.settings.sections import MIB
 from router.tls.contexts import PkiError
 from validators.manifest import Manifest
@@ -94,7 +95,7 @@ def plan_change(
     current = content_of(before)
     wanted = completed(edit(before), before)
     stored = before.content if before else _last_stored(config, options)
-    packs = _read_packs(config, wanted, before, stored, options.read_packs)
+    packs = _read_packs(config, wanted, before, stored, options)
     manifests = packs.manifests
     slips, slip_warnings = _slips(config, before, stored, wanted, options, manifests)
     if faults := (
@@ -288,18 +289,23 @@ def _says_the_same(version: Version, before: Version) -> bool:
 
 
 def _read_packs(
-    config: Config, wanted: Content, before: Version | None, stored: Content | None, read: bool
+    config: Config,
+    wanted: Content,
+    before: Version | None,
+    stored: Content | None,
+    options: Options,
 ) -> CheckedPacks:
     """Check the model packs.
 
     If the packs load, the faults are message types that the directory names and no pack defines. If
-    there is a previous version and `read` is not set, that version's digests are returned
+    there is a previous version and `read_packs` is not set, that version's digests are returned
     unchecked, and no manifest.
     """
-    if before is not None and not read:
+    if before is not None and not options.read_packs:
         return CheckedPacks(before.pack_digests)
     applied = before.pack_digests if before else {}
-    packs = check_packs(config.packs.folder, wanted, stored or Content(), applied)
+    files = options.packs or Packs(config.packs.folder)
+    packs = check_packs(files, wanted, stored or Content(), applied)
     if packs.faults:
         return packs
     models = _models_of(packs.manifests)

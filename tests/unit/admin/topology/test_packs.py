@@ -8,7 +8,7 @@ from admin.topology.packs import TRIAL_FORMAT, check_packs, new_trials, old_rout
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost
 from router.directory.release import RouterRelease, own_release
-from router.settings.packs import pack_digest
+from router.settings.packs import Packs, pack_digest
 from tests.support.perimeter import with_new_model
 
 
@@ -18,7 +18,7 @@ def directory(trial_pack: str = "", pack: str = "v3") -> Content:
 
 def test_a_trial_pack_has_its_digest_stored_and_adds_no_model_to_the_hub(tmp_path: Path) -> None:
     with_new_model(tmp_path, [])
-    packs = check_packs(tmp_path, directory("next"), directory(), {})
+    packs = check_packs(Packs(tmp_path), directory("next"), directory(), {})
     assert packs.digests["next"] == pack_digest(tmp_path / "next")
     assert (list(packs.manifests), packs.faults, packs.warnings) == (["v3"], (), ())
 
@@ -35,21 +35,23 @@ def test_a_trial_pack_has_its_digest_stored_and_adds_no_model_to_the_hub(tmp_pat
 def test_a_new_trial_is_refused_if_its_pack_is_missing_or_of_another_generation(
     tmp_path: Path, stored: Content, wanted: Content, fault: str
 ) -> None:
-    (found,) = check_packs(tmp_path, wanted, stored, {}).faults
+    (found,) = check_packs(Packs(tmp_path), wanted, stored, {}).faults
     assert str(found).startswith(f"vhost v: its trial_pack {fault}")
 
 
 def test_a_missing_trial_pack_that_is_in_force_is_a_warning_and_keeps_its_digest(
     tmp_path: Path,
 ) -> None:
-    packs = check_packs(tmp_path, directory("absent"), directory("absent"), {"absent": "1234"})
+    packs = check_packs(
+        Packs(tmp_path), directory("absent"), directory("absent"), {"absent": "1234"}
+    )
     assert (packs.faults, packs.digests["absent"]) == ((), "1234")
     (warning,) = packs.warnings
     assert warning.startswith("warning: vhost v: its trial_pack does not load on this machine")
 
 
 def test_a_trial_pack_that_has_become_the_pack_is_no_error(tmp_path: Path) -> None:
-    packs = check_packs(tmp_path, directory("v3"), directory(), {})
+    packs = check_packs(Packs(tmp_path), directory("v3"), directory(), {})
     assert (list(packs.digests), packs.faults, packs.warnings) == (["v3"], (), ())
 
 
