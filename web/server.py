@@ -31,7 +31,6 @@ from router.broker.monitor import monitor_of
 from router.core.directory.version import ChangeKind, Version
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
-from router.settings.packs import Packs
 from router.tasks import RestartedParts, TaskScope
 from web.operators import operations, report
 from web.operators.counters import Counters
@@ -152,9 +151,8 @@ def application(config: Config) -> Starlette:
     recette = Runner(RunStore(config.ihm.file), parties, robots, history)
     ack_check = AckCheck(recette, parties)
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
-    packs = Packs(config.packs.folder)
     folders = pack_folders(config.packs.folder)
-    packs_by_name = {name: packs.load(name)[1] for name in folders}
+    packs_by_name = {name: parties.pack_files.load(name)[1] for name in folders}
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:

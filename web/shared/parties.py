@@ -69,7 +69,8 @@ class Parties:
 
         If the callback raises sqlite3.Error, the version is not used, and is read again later.
         """
-        self._files = Packs(config.packs.folder)
+        self.pack_files = Packs(config.packs.folder)
+        """The loaded packs. Once the event loop runs, only this class may use them."""
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
         self._rules: dict[str, Rules] = {}
@@ -114,7 +115,7 @@ class Parties:
             if version != self._version:
                 for vhost in version.content.vhosts:
                     _, self.packs[vhost.name] = await asyncio.to_thread(
-                        self._files.load, vhost.pack
+                        self.pack_files.load, vhost.pack
                     )
                 self.before_use(version)
                 self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
