@@ -226,9 +226,9 @@ def file_ends(file: str, ca_file: str) -> int:
 
 def common_names(certificate: x509.Certificate) -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
-    from cryptography.x509.oid import NameOID
+    from cryptography import x509
 
     from router.tls.x509_fields import subject_of
 
-    names = subject_of(certificate).get_attributes_for_oid(NameOID.COMMON_NAME)
+    names = subject_of(certificate).get_attributes_for_oid(x509.NameOID.COMMON_NAME)
     return [str(each.value) for each in names]
