@@ -51,6 +51,11 @@ CLOCK_MARGIN_SECONDS: Final = 300.0
 A batch that is read twice is recognised by its number, and counts once.
 """
 ANNOUNCE_SECONDS: Final = 2.0
+QUICK_LOOKS: Final = 20
+"""How many of a connection's first looks at the state come after a tenth of `ANNOUNCE_SECONDS`.
+
+A watch takes the lock just after it has connected. Until it says so, the hub's health is DEGRADED.
+"""
 SHOWN_STATES: Final = 4
 """How many of the consumers that `announce` creates are kept.
 
@@ -294,4 +299,4 @@ async def announce(connection: AbstractConnection, read_state: Callable[[], Watc
             )
         if len(tags) > SHOWN_STATES:
             await channel.basic_cancel(tags.pop(0), timeout=RPC_TIMEOUT_SECONDS)
-        await asyncio.sleep(ANNOUNCE_SECONDS)
+        await asyncio.sleep(ANNOUNCE_SECONDS / 10 if number < QUICK_LOOKS else ANNOUNCE_SECONDS)
