@@ -84,7 +84,11 @@ def serve(settings: Config, path: Path | None) -> int:
         broker = BrokerReader(
             settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout
         )
-        checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check, stuck.check))
+        checks.append(
+            PeriodicChecks(
+                log.event, PERIOD_SECONDS, broker.check, stuck.check, is_hurried=broker.is_starting
+            )
+        )
         checks.append(PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, broker.certificates.check))
         for each in checks:
             each.start()

@@ -20,20 +20,27 @@ from router.status.health import DirectorySummary
 
 SLOW_PERIOD_SECONDS: Final = 60.0
 """The period of the checks whose results change slowly, or that are expensive for the broker."""
+QUICK_PERIOD_SECONDS: Final = 1.0
 
 
 class PeriodicChecks:
     """Runs `checks` one after the other in a thread, pausing `period_seconds` between rounds.
 
-    An exception in a check is logged through `notice`, and the other checks still run.
+    An exception in a check is logged through `notice`, and the other checks still run. While
+    `is_hurried` returns true, the pause is `QUICK_PERIOD_SECONDS`.
     """
 
     def __init__(
-        self, notice: Callable[[Notice], None], period_seconds: float, *checks: Callable[[], None]
+        self,
+        notice: Callable[[Notice], None],
+        period_seconds: float,
+        *checks: Callable[[], None],
+        is_hurried: Callable[[], bool] = lambda: False,
     ) -> None:
         self._notice = notice
         self._period_seconds = period_seconds
         self._checks = checks
+        self._is_hurried = is_hurried
         self._stopped = MonotonicEvent()
         self._first_seconds = 0.0
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
@@ -50,7 +57,7 @@ class PeriodicChecks:
     def _run(self) -> None:
         pause_seconds = self._first_seconds
         while not self._stopped.wait(pause_seconds):
-            pause_seconds = self._period_seconds
+            pause_seconds = QUICK_PERIOD_SECONDS if self._is_hurried() else self._period_seconds
             for check in self._checks:
                 try:
                     check()

@@ -49,6 +49,8 @@ PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
 """The timeout of one request. It exceeds Erlang's net tick, the wait for a silent node."""
 STALE_SECONDS: Final = 45.0
+STARTING_SECONDS: Final = 4.0
+"""How long after the first directory the broker may take to list the workers and the watch."""
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
 PAUSE_SECONDS_PER_CLIENT: Final = 0.02
@@ -83,8 +85,8 @@ class _Source(Struct):
 class BrokerReader:
     """Queries the broker, and caches the results as parts of the health report.
 
-    One thread calls `check`; any thread may call `parts`. `replica` is the name of this supervisor.
-    `monitor` is None if no monitoring user is configured.
+    One thread calls `check` and `is_starting`; any thread may call `parts`. `replica` is the name
+    of this supervisor. `monitor` is None if no monitoring user is configured.
     """
 
     def __init__(
@@ -110,6 +112,7 @@ class BrokerReader:
         """The last known revocation lists of each node, kept so that alerts outlast an outage."""
         self.disconnected: list[tuple[str, str, int]] = []
         """Node, client and time of each disconnection by a guard in the last five minutes."""
+        self._started_at = float("inf")
         self._lock = threading.Lock()
         self._kept: dict[tuple[PartKind, str], _Source] = {}
 
@@ -123,6 +126,15 @@ class BrokerReader:
                 for each in queries
             }
             return list(self._kept.values())
+
+    def is_starting(self) -> bool:
+        """Return whether the workers wait for their first directory, or have only just got it.
+
+        Health is DEGRADED until a `check` has seen the started hub, so checks are then frequent.
+        """
+        if self._layout().number:
+            self._started_at = min(self._started_at, self._clock())
+        return self._clock() < self._started_at + STARTING_SECONDS
 
     @reused_connections()
     def check(self) -> None:

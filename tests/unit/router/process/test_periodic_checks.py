@@ -54,6 +54,17 @@ def test_stuck_dead_letters_are_counted_periodically_and_the_count_survives_an_a
     assert stuck.messages() == {"15-18": 1}
 
 
+def test_hurried_checks_do_not_wait_for_their_period(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("router.process.periodic_checks.QUICK_PERIOD_SECONDS", 0.0)
+    looked = threading.Semaphore(0)
+    checks = PeriodicChecks(print, 3600.0, looked.release, is_hurried=lambda: True)
+    checks.start()
+    try:
+        assert all(looked.acquire(timeout=10) for _ in range(3))
+    finally:
+        checks.stop()
+
+
 def test_a_failing_periodic_check_is_logged_without_values_and_runs_again() -> None:
     told: list[Notice] = []
     failed, looked = threading.Semaphore(0), threading.Semaphore(0)

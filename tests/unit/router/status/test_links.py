@@ -10,7 +10,7 @@ from admin.clients.state import states_of
 from admin.topology.desired import desired_vhost
 from router.broker.management import Management, NotFound, Unreachable, UnusableAnswer
 from router.broker.monitor import Monitor
-from router.status.broker_reader import STALE_SECONDS, BrokerReader
+from router.status.broker_reader import STALE_SECONDS, STARTING_SECONDS, BrokerReader
 from router.status.health import DirectorySummary, Health, Part, PartKind
 from router.status.links import link_states
 from tests.support.connections import NOW, OVER_TLS
@@ -207,6 +207,20 @@ def test_health_expects_exactly_the_shovels_that_the_topology_makes(
         (state,) = link_states(now.content.shovels, Monitor(Api(running)))
         assert bool(state.why) is (missing is not None)
         assert state.is_sending is (way != "fetch" and "-to-" not in (missing or ""))
+
+
+def test_a_router_is_starting_until_shortly_after_its_first_directory() -> None:
+    layout, now = DirectorySummary(), 100.0
+    reader = BrokerReader(CONFIG, None, "replica", lambda: layout, lambda: now)
+    for at, number, is_starting in (
+        (100.0, 0, True),
+        (200.0, 1, True),
+        (199.0 + STARTING_SECONDS, 1, True),
+        (200.0 + STARTING_SECONDS, 2, False),
+        (300.0, 0, False),
+    ):
+        layout, now = DirectorySummary(number), at
+        assert reader.is_starting() is is_starting
 
 
 def test_link_health_tolerates_a_failed_broker_poll_until_the_last_result_is_stale() -> None:
