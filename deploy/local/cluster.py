@@ -237,28 +237,22 @@ class LocalCluster(Access):
         serve. Raises DataOfAnotherVersion.
         """
         with self._locked():
-            self._check_data()
-            install(
-                self.folder / "ports.json",
-                json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n",
-            )
-            home = self.folder / HOME
-            home.mkdir(mode=0o700, exist_ok=True)
-            self._secrets.make(home)
-            if self.certificates:
-                self.certificates.make({node.short_name: self._hosts(node) for node in self.nodes})
-            self._ensure_network()
-            if any([part.install() for part in self._parts.served]):
-                self._stop_all()
-            for epmd in self.epmds:
-                epmd.ensure_up()
-            for node in self.nodes:
-                node.sigcont()  # A frozen node cannot register with epmd.
-            for node in self.nodes:
-                node.ensure_registered(REGISTER_SECONDS)
-            formation.bring_up(self.nodes)
-            if self.balancer:
-                self.balancer.ensure_up()
+            self._prepare()
+            self._finish()
+
+    def begin_up(self) -> None:
+        """Do the first half of `up`: return as soon as the credentials exist and the boot begins.
+
+        A node's boot takes seconds and uses one core, so the caller can work until `finish_up`.
+        """
+        with self._locked():
+            self._prepare()
+            formation.begin(self.nodes)
+
+    def finish_up(self) -> None:
+        """After `begin_up`, return when all parts serve."""
+        with self._locked():
+            self._finish()
 
     def down(self) -> None:
         """Stop the cluster's processes and remove its network namespaces, but keep its data."""
@@ -344,6 +338,33 @@ class LocalCluster(Access):
         )
 
     # ---- inside ----------------------------------------------------------------------------------
+
+    def _prepare(self) -> None:
+        """Write the cluster's files, and repair all that the nodes need for their start."""
+        self._check_data()
+        install(
+            self.folder / "ports.json",
+            json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n",
+        )
+        home = self.folder / HOME
+        home.mkdir(mode=0o700, exist_ok=True)
+        self._secrets.make(home)
+        if self.certificates:
+            self.certificates.make({node.short_name: self._hosts(node) for node in self.nodes})
+        self._ensure_network()
+        if any([part.install() for part in self._parts.served]):
+            self._stop_all()
+        for epmd in self.epmds:
+            epmd.ensure_up()
+        for node in self.nodes:
+            node.sigcont()  # A frozen node cannot register with epmd.
+        for node in self.nodes:
+            node.ensure_registered(REGISTER_SECONDS)
+
+    def _finish(self) -> None:
+        formation.bring_up(self.nodes)
+        if self.balancer:
+            self.balancer.ensure_up()
 
     def _check_data(self) -> None:
         """Raise DataOfAnotherVersion if the nodes' data come from another release series.

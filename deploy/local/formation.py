@@ -22,9 +22,15 @@ The quote is needed because a test deletes its cluster's logs.
 """
 
 
+def begin(nodes: Sequence[Node]) -> None:
+    """Start the nodes that need no other to be serving, and do not wait for them."""
+    for node in _first(nodes):
+        node.start()
+
+
 def bring_up(nodes: Sequence[Node]) -> None:
     """Start the nodes and wait until each serves and sees the others. Raises LocalClusterError."""
-    old = [node for node in nodes if node.whole] or [nodes[0]]
+    old = _first(nodes)
     _all_serve(old)
     old[0].mark_whole()
     new = [node for node in nodes if node not in old]
@@ -42,6 +48,11 @@ def stop(nodes: Sequence[Node]) -> None:
         node.signal(signal.SIGTERM)
     for node in nodes:
         node.stop()
+
+
+def _first(nodes: Sequence[Node]) -> list[Node]:
+    """Return the nodes with data, or else the one that begins a new cluster."""
+    return [node for node in nodes if node.whole] or [nodes[0]]
 
 
 def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:

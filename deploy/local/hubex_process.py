@@ -26,7 +26,8 @@ class HubexProcess:
 
     The constructor starts the process, and the end of a `with` block kills it. Its output goes to
     `<name>.stderr` in `folder`. The process does not inherit our HUBEX_ variables; `marks` are
-    extra environment variables for it. Methods raise LocalClusterError.
+    extra environment variables for it. Methods raise LocalClusterError, which calls the process by
+    its `title`, or else its `name`.
     """
 
     def __init__(
@@ -38,10 +39,11 @@ class HubexProcess:
         marks: Mapping[str, str] | None = None,
         *,
         name: str = "router",
+        title: str = "",
         ready_page: str = "/readyz",
     ) -> None:
         self._url = f"http://127.0.0.1:{http_port}"
-        self._name = name
+        self._name = title or name
         self._ready_page = ready_page
         self._output = folder / f"{name}.stderr"
         with self._output.open("ab") as output:
