@@ -18,7 +18,11 @@ RUN /opt/build/bin/python -P -m hatchling build -t wheel -d /dist \
 
 # The RabbitMQ that `hubex demo` would download. Its installer stays in this stage.
 FROM build AS demo-broker
-RUN XDG_CACHE_HOME=/opt/cache /opt/hubex/bin/python -P -m deploy.local.broker_install
+# Docker's legacy builder runs every stage, also for the hub's own image, which must not download a broker.
+# That builder alone leaves this argument empty. The others come here only for the target `demo`.
+ARG TARGETARCH
+RUN mkdir /opt/cache \
+ && if [ -n "$TARGETARCH" ]; then XDG_CACHE_HOME=/opt/cache /opt/hubex/bin/python -P -m deploy.local.broker_install; fi
 
 # `docker build --target demo`: a throw-away hub with its broker (docs/reference/throw-away-hub.md).
 FROM python:3.14-slim-bookworm AS demo
@@ -27,6 +31,8 @@ RUN groupadd --gid 10001 hubex \
  && install -d -o hubex -g hubex /hubex
 COPY --from=demo-broker /opt/cache /opt/cache
 COPY --from=build /opt/hubex /opt/hubex
+# The base has no bytecode of Python's own modules, and the user may write none: each process would compile them again.
+RUN /opt/hubex/bin/python -P -c "import cli.demo, web.server"
 ENV PATH=/opt/hubex/bin:$PATH \
     PYTHONUNBUFFERED=1 \
     XDG_CACHE_HOME=/opt/cache \

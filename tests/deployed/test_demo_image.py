@@ -1,13 +1,14 @@
 """The Dockerfile's target `demo` on a real Docker engine: a throw-away hub in one container."""
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.deployed import images
-from tests.deployed.box import RIG, Box, fresh_box
+from tests.deployed.box import RIG, ROOT, Box, fresh_box
 from tests.deployed.site import eventually
 
 IMAGE = "hubex-demo:1"
@@ -58,3 +59,14 @@ def test_the_container_needs_no_network_and_makes_new_keys_at_each_start(box: Bo
     first = secrets()
     box.run("docker restart --time 0 alone")
     assert first.isdisjoint(secrets())
+
+
+def test_the_legacy_builder_passes_the_brokers_stage_without_a_download(box: Box) -> None:
+    """That builder runs this stage for the hub's own image too. The box has no network."""
+    (stage,) = re.findall(
+        r"(?ms)^FROM build AS demo-broker$.*?^$", (ROOT / "Dockerfile").read_text()
+    )
+    built = f"FROM {IMAGE} AS build\nUSER 0\nRUN rm -r /opt/cache\n"
+    (box.checkout / "legacy.Dockerfile").write_text(built + stage)
+    box.run("DOCKER_BUILDKIT=0 docker build --tag legacy:1 - <legacy.Dockerfile")
+    assert box.run("docker run --rm --entrypoint ls legacy:1 -A /opt/cache") == ""
