@@ -35,7 +35,7 @@ from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import Format, Naming
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
-from router.settings.packs import pack_of
+from router.settings.packs import Packs, pack_of
 from router.tls.contexts import PkiError
 from watch.asking import EventsError
 from watch.history.api import HistoryClient
@@ -174,7 +174,7 @@ def add(
                 "its certificates of that time work until they are revoked"
             )
         if kit is not None:
-            write_kit(settings, done.version, id, kit)
+            write_kit(settings, done.version, Packs(settings.packs.folder), id, kit)
             return
         directories = [
             each for each in done.version.directories(settings.hub.id).values() if id in each.by_id

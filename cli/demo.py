@@ -9,6 +9,7 @@ import signal
 import time
 from collections.abc import Mapping
 from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -18,7 +19,7 @@ from cli.parts.fail import fail, failing, interrupt_when_terminated, tell
 from cli.parts.local_broker import install_broker
 from cli.parts.terminal import echo
 from clientlib.compose import sample_case
-from clientlib.connect import ClientError, directory_in_force
+from clientlib.connect import ClientError
 from clientlib.language import translate
 from demo.advice import advice_for, advice_for_mesh
 from demo.description import described, remove_stale_description
@@ -28,6 +29,7 @@ from demo.log_tail import LogTail
 from demo.mesh import linked_hubs
 from demo.mesh import play as play_mesh
 from demo.play import SAMU, SDIS, StepMissing, play
+from demo.readiness import wait_usable
 from demo.script import ControlRoom
 from demo.story import Handled, play_demo_story
 from demo.throwaway import Listening, ThrowawayHub
@@ -35,8 +37,9 @@ from demo.vendor import DEFAULT_PACK, NAME, vendor_clients, vendor_site
 from deploy.local import BrokerNotFound, LocalClusterError, state_root
 from router.broker.management import ManagementError
 from router.core.directory.clients import Format
+from router.core.directory.version import completed, next_version
+from router.directory.file import listed_content
 from router.settings.config import Config
-from router.settings.packs import Packs
 from router.settings.sections import host_and_port
 from router.tls.contexts import PkiError
 
@@ -162,9 +165,12 @@ def _serve(root: Path, site: Site, listening: Listening, *, tls: bool) -> None:
         clients = tuple(client.id for client in vendor_clients(site))
         # The pages have no TLS, so no operator's token may cross a network.
         token = _invite(hub.config, clients, is_operator=not listening.is_exposed)
-        hub.open_pages()
         kits = _write_kits(hub, site)
-        hub.wait_ready()
+        hub.open_pages()
+        # All the above needs no broker, and is done while that boots.
+        hub.start()
+        for reason in wait_usable(hub, site, token):
+            tell(f"warning: the hub is DEGRADED: {reason}")
         with described(hub, site, kits, token) as file:
             _stay_up([translate(f"Le hub est prêt : {file}", f"The hub is ready: {file}")], hub)
         echo(translate("Arrêt…", "Stopping…"))
@@ -174,11 +180,13 @@ def _write_kits(hub: DemoHub, site: Site) -> dict[str, Path]:
     """Write the kits of the vendor's clients. Return, by id, the kit for a client's first vhost."""
     from cli.parts.kit import write_kit  # only --serve needs it
 
-    version = asyncio.run(directory_in_force(hub.config))
+    # The version that the topology is about to store.
+    content = completed(listed_content(hub.config), None)
+    version = next_version(None, content, by="hubex demo", at=datetime.now(UTC))
     kits = {}
     for client in vendor_clients(site):
         folder = hub.folder / "kits" / client.id
-        write_kit(hub.config, version, client.id, folder)
+        write_kit(hub.config, version, hub.packs, client.id, folder)
         kits[client.id] = folder if len(client.vhosts) == 1 else folder / client.vhosts[0]
     return kits
 
@@ -186,7 +194,9 @@ def _write_kits(hub: DemoHub, site: Site) -> dict[str, Path]:
 def _story(root: Path, once: bool, *, tls: bool) -> None:
     install_broker()
     with DemoHub(root, echo, tls=tls) as hub:
+        hub.start()
         if not once:
+            hub.start_watch()
             hub.open_pages()
         hub.wait_ready()
         try:
@@ -221,7 +231,7 @@ def _play(hub: DemoHub) -> list[Handled]:
     echo("")
     story = asyncio.run(play_demo_story(hub.config, echo))
     echo("")
-    _, pack = Packs(hub.config.packs.folder).load(VHOSTS[0].pack)
+    _, pack = hub.packs.load(VHOSTS[0].pack)
     steps = [
         Handled(client_id, VHOSTS[0].name, pack, received.publisher, received.body)
         for received in played

@@ -40,14 +40,15 @@ from router.core.directory.vhosts import PartnerLink, Vhost
 from router.directory.file import read_directory, read_directory_file, write_directory
 from router.names import DEFAULT_HUB_ID
 from router.settings.config import Config, load_config
+from router.settings.packs import Packs
 from router.settings.strict import SettingsError
 
 ADDRESS: Final = "127.0.0.1"
 LOCK: Final = "demo.lock"
 READY_SECONDS: Final = 60.0
 STOP_SECONDS: Final = 10.0
-WORDS: Final = ("ihm", "watch", "run")
-"""The `hubex` subcommands that the demo runs as child processes."""
+WORDS: Final = {"ihm": "web server", "watch": "watch", "run": "router"}
+"""The `hubex` subcommands that the demo runs as child processes, and what an error calls each."""
 STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
@@ -69,11 +70,11 @@ ALONE: Final = Site()
 
 
 class DemoHub:
-    """A context manager that starts a demo hub on entry, and stops it on exit.
+    """A context manager that sets a demo hub up on entry, and stops it on exit.
 
-    Entering waits for the broker, but not for the router, so that the caller can work meanwhile:
-    see `wait_ready`. It raises ClientError, SettingsError, ManagementError, LocalClusterError,
-    BrokerNotFound or OSError.
+    Entering writes the hub's files and lets the broker boot, so that the caller can work meanwhile.
+    `start` and `wait_ready` do the rest. All three raise ClientError, SettingsError,
+    ManagementError, LocalClusterError, BrokerNotFound or OSError.
     """
 
     def __init__(
@@ -95,6 +96,7 @@ class DemoHub:
         self.message_path = self.folder / MESSAGE
         self.config: Config
         self.cluster: LocalCluster
+        self.packs: Packs
         self._root = root
         self._tls = tls
         self._site = site
@@ -124,12 +126,18 @@ class DemoHub:
             if self._lock is not None:
                 self._lock.close()
 
-    def open_pages(self) -> None:
-        """Start `hubex watch` and the web pages (`hubex ihm`), which show events from now on.
+    def start(self) -> None:
+        """Wait for the broker, apply the topology, and start the router without waiting for it."""
+        self._wait_for_broker()
+        self._apply_topology()
+        self._start_router()
 
-        This does not wait for them: see `wait_ready`.
-        """
+    def start_watch(self) -> None:
+        """Start `hubex watch`, from which the pages get events. This does not wait for it."""
         self._start("watch", self.config.watch.port, "/readyz")
+
+    def open_pages(self) -> None:
+        """Start the web pages (`hubex ihm`). This does not wait for them: see `wait_ready`."""
         self._start("ihm", self.config.ihm.port, "/livez")
 
     def wait_ready(self) -> None:
@@ -152,7 +160,7 @@ class DemoHub:
             self._say(f"{starts} (RabbitMQ {find_broker().version()})")
             self._started.touch()
         try:
-            self.cluster.up()
+            self.cluster.begin_up()
         except DataOfAnotherVersion:
             self._say(
                 translate(
@@ -161,12 +169,21 @@ class DemoHub:
             )
             self._started.touch()
             self.cluster.delete_data()
-            self.cluster.up()
+            self.cluster.begin_up()
         self._write_files()
         clients = read_directory(self.config.directory.file, self.config.ids)
         if self.cluster.certificates:
             for login in (login for client in clients for login in client.users):
                 self.cluster.certificates.client(login)
+        self.packs = Packs(self.config.packs.folder)
+
+    def _wait_for_broker(self) -> None:
+        # The topology needs the packs, and loading them costs no time while the broker boots.
+        for vhost in self._site.vhosts:
+            self.packs.load(vhost.pack)
+        self.cluster.finish_up()
+
+    def _apply_topology(self) -> None:
         self._say(translate("Échanges, files et droits…", "Exchanges, queues and rights…"))
         # The demo's file replaces whatever was applied before.
         apply(
@@ -175,7 +192,10 @@ class DemoHub:
             others=Others.REPLACE,
             force=True,
             say=lambda _: None,
+            packs=self.packs,
         )
+
+    def _start_router(self) -> None:
         self._say(translate("Le hub démarre…", "The hub starts…"))
         self.log_path.write_bytes(b"")
         self._start("run", self.config.http.port, "/readyz")
@@ -190,6 +210,7 @@ class DemoHub:
             command,
             environment,
             name=word,
+            title=WORDS[word],
             ready_page=ready_page,
         )
         self._processes.append(started)

@@ -58,13 +58,13 @@ HEALTH: Final = _site("demo-health", HEALTH_HUB, SAMU, FIRE_HUB, "fr.fire")
 @contextmanager
 def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHub, DemoHub]]:
     """Start the fire hub, then the health hub that links to it. Raises the errors of `DemoHub`."""
-    with (
-        DemoHub(root, say, site=FIRE) as fire,
-        DemoHub(root, say, site=HEALTH, partner=fire) as health,
-    ):
-        fire.wait_ready()
-        health.wait_ready()
-        yield fire, health
+    with DemoHub(root, say, site=FIRE) as fire:
+        fire.start()
+        with DemoHub(root, say, site=HEALTH, partner=fire) as health:
+            health.start()
+            fire.wait_ready()
+            health.wait_ready()
+            yield fire, health
 
 
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:

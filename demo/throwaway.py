@@ -14,7 +14,7 @@ from typing import Any, Final, override
 
 from clientlib.connect import ClientError
 from demo.hub import ADDRESS, LOCK, DemoHub, Site
-from deploy.local import LocalCluster
+from deploy.local import LocalCluster, LocalClusterError
 from deploy.local.entrance import Entrance
 from deploy.local.layout import Layout
 from deploy.local.ports import Ports, free_base_port, is_port_taken
@@ -96,6 +96,31 @@ class ThrowawayHub(DemoHub):
         super().__init__(root, say, tls=tls, site=site)
         self.listening = listening
         self.entrance: Entrance
+
+    @override
+    def start(self) -> None:
+        """Start the router and the watch while the broker boots, and then apply the topology.
+
+        Both wait for the first directory. The ordinary demo cannot start them so early, because
+        its router would route by the directory of an earlier run.
+        """
+        # The pages come first and alone: on two cores, the broker's boot needs one for itself.
+        self.wait_ready()
+        self._start_router()
+        self.start_watch()
+        self._wait_for_broker()
+        self._apply_topology()
+
+    @override
+    def check(self) -> None:
+        """Raise LocalClusterError if the broker or a process of the hub has ended.
+
+        Nothing starts them again, so a job must not go on waiting for its messages.
+        """
+        (node,) = self.cluster.nodes
+        if not node.processes():
+            raise LocalClusterError(f"the broker has ended: see {node.folder / 'log'}")
+        super().check()
 
     @override
     def _cluster(self) -> LocalCluster:

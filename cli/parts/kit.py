@@ -21,7 +21,7 @@ _PRIVATE: Final = 0o600
 _PUBLIC: Final = 0o644
 
 
-def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
+def write_kit(config: Config, version: Version, packs: Packs, client_id: str, target: Path) -> None:
     """Write a client's starter kit into `target`, with a folder for each vhost if it has several.
 
     The kit has no certificate and key if this machine keeps no authority, or if the client is a
@@ -30,7 +30,6 @@ def write_kit(config: Config, version: Version, client_id: str, target: Path) ->
     SettingsError.
     """
     clients = version.content.clients
-    packs = Packs(config.packs.folder)
     all_rules = rules_of(
         config, version, {each.name: packs.load(each.pack)[1] for each in version.content.vhosts}
     )

@@ -13,13 +13,18 @@ from pathlib import Path
 import psutil
 import pytest
 
+from admin.health import fetch_health
+from demo.files import STORY_VHOST
 from demo.hub import WORDS
 from demo.vendor import NAME
 from deploy.local import processes
+from deploy.local.epmd import EPMD
 from deploy.local.ports import free_base_port
+from router.settings.config import load_config
+from router.status.health import Health
 from tests.support.hub import HUBEX, started
 from tests.support.needs import RABBITMQ
-from tests.support.pages import page
+from tests.support.pages import Guest, page
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
@@ -96,6 +101,50 @@ def exchange_with_the_robot(kit: Path) -> None:
             client.kill()
 
 
+def test_all_works_as_soon_as_the_file_appears(tmp_path: Path) -> None:
+    with serving(tmp_path, "--client", OWN) as running:
+        hub = description(tmp_path, running)
+        health = fetch_health(load_config(Path(hub["config"]), {}).http)
+        assert (health.health, health.why) == (Health.UP, ())
+        guest = Guest(hub["invitation"])
+        call = f"/api/c/{OWN}@{STORY_VHOST.name}/robot/send"
+        story = json.loads(guest.ask(call, b'{"story": "chest-case"}'))
+        own, peer, _ = hub["clients"]
+        sample = Path(peer["kit"], "exemples", "RS-EDA.json")
+        send = "send", sample, "--as", peer["id"], "--fresh", "--wait", "--config", hub["config"]
+        sent = subprocess.run([*HUBEX, *send], capture_output=True, text=True, timeout=SECONDS)
+        assert sent.returncode == 0, sent
+        assert "\nacknowledged " in sent.stdout
+
+        exchange_with_the_robot(Path(own["kit"]))
+        assert story["id"] in Path(own["kit"], "said").read_text()
+        assert beyond_loopback(tmp_path) == set()
+        stop_cleanly(tmp_path, running)
+
+
+@pytest.mark.parametrize(
+    ("suffix", "error"),
+    (
+        ("", "the broker has ended"),
+        pytest.param("/run", "the router was killed", marks=pytest.mark.long),
+        pytest.param("/watch", "the watch was killed", marks=pytest.mark.long),
+        pytest.param("/ihm", "the web server was killed", marks=pytest.mark.long),
+    ),
+)
+def test_the_hub_ends_with_an_error_if_a_part_dies(suffix: str, error: str, tmp_path: Path) -> None:
+    with serving(tmp_path) as running:
+        description(tmp_path, running)
+        tag = f"{tmp_path.resolve() / NAME}{suffix}"
+        oldest = next(found for found in processes.find(tag) if found.program != EPMD)
+        processes.send(oldest, tag, signal.SIGKILL)
+        _, errors = running.communicate(timeout=SECONDS)
+        assert running.returncode == 2
+        assert errors.startswith(f"hubex: {error}")
+        assert not (tmp_path / NAME / "hub.json").exists()
+        assert processes_of(tmp_path) == []
+
+
+@pytest.mark.long
 def test_two_hubs_run_side_by_side_and_only_the_exposed_one_opens_two_ports(tmp_path: Path) -> None:
     private_root, exposed_root = tmp_path / "private", tmp_path / "exposed"
     with serving(private_root, "--client", OWN, "--format", "xml", "--pack", "v2") as first:
