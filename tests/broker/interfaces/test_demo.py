@@ -139,7 +139,9 @@ def test_the_demo_starts_again_after_being_killed_and_stops_cleanly_on_sigterm(r
         assert (invited["names"][SAMU], invited["names"][EDITOR.id]) == ("SAMU 50", "SAMU 94")
         assert invited["is_operator"]
         guest = Guest(invitation[1])
-        first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]
+        # The list also has the messages of an earlier test's run in this root, without a body.
+        listed = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"]
+        (first,) = (each for each in listed if f"RC-EDA {each['id']}\n" in said)
         assert (
             json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"]
             and first["title"]
