@@ -5,6 +5,7 @@ IHM is French for user interface.
 
 import asyncio
 import shlex
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -48,6 +49,19 @@ def run(context: typer.Context, config: ConfigFile = None) -> None:
         settings = settings_of(config)
         say(f"hubex ihm: {settings.ihm.address}/", err=True)
         serve(settings)
+
+
+def serve_demo() -> None:
+    """Serve the pages of the demo whose configuration file is the process's argument.
+
+    No command leads here, so that no site's pages can cut a client's connections.
+    """
+    from demo.cutter import DemoCutter
+    from web.sandbox.connection.software import PAGE_CONNECTION_NAME
+    from web.server import serve
+
+    config = Path(sys.argv[1])
+    serve(settings_of(config), DemoCutter(config.parent, PAGE_CONNECTION_NAME))
 
 
 def invite(

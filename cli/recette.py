@@ -160,7 +160,9 @@ def run(
             if _has(each, case) and not any(_has(each, x) for x in skip or ())
         ]
         for each in (each for each in chosen if not each["partner"]):
-            say(printable(f"not for this client: {each['label']}: {each['why']}"))
+            # A hub of release 5.0.0 does not say, and counts every case.
+            where = "for this client" if each.get("is_counted", True) else "on this hub"
+            say(printable(f"not {where}: {each['label']}: {each['why']}"))
         if not (playable := [each for each in chosen if each["partner"]]):
             fail(
                 f"{client} can play none of these cases"

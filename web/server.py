@@ -45,6 +45,7 @@ from web.sandbox.messages.history import History
 from web.sandbox.messages.sent_copies import SentCopies
 from web.sandbox.recette import api as recette_api
 from web.sandbox.recette.ack_check import AckCheck
+from web.sandbox.recette.cutting import Cutter, Cutting
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import RunStore
 from web.sandbox.robot import api as robot_api
@@ -135,10 +136,11 @@ async def _page(request: Request) -> Response:
     return FileResponse(PAGES / "index.html")
 
 
-def application(config: Config) -> Starlette:
+def application(config: Config, cutter: Cutter | None = None) -> Starlette:
     """Build the web application with all its routes and background tasks.
 
-    Raises SettingsError if the configuration, its packs or its database file are unusable.
+    Only a demo gives a `cutter`. Raises SettingsError if the configuration, its packs or its
+    database file are unusable.
     """
     access = Access(config.ihm.file, partial(signing_key, config))
     history = History(config.ihm.file)
@@ -168,6 +170,8 @@ def application(config: Config) -> Starlette:
             jobs["sent copies"] = SentCopies(parties, history).run
         if config.ihm.robots:
             jobs["robots"] = robots.run
+        if cutter is not None:
+            jobs["cuts"] = Cutting(cutter, recette, parties, robots, parts).run
 
         tasks = TaskScope(partial(parts.failed, "pages"))
         for part, job in jobs.items():
@@ -223,6 +227,7 @@ def application(config: Config) -> Starlette:
     app.state.robots = robots
     app.state.recette = recette
     app.state.ack_check = ack_check
+    app.state.can_cut = cutter is not None
     app.state.specifications = Site(config, parties.vhosts)
     return app
 
@@ -277,8 +282,8 @@ def http_server(app: Starlette, host: str, port: int) -> uvicorn.Server:
     return uvicorn.Server(settings)
 
 
-def serve(config: Config) -> None:
+def serve(config: Config, cutter: Cutter | None = None) -> None:
     """Serve until SIGTERM or SIGINT. Raises SettingsError."""
-    server = http_server(application(config), config.ihm.host, config.ihm.port)
+    server = http_server(application(config, cutter), config.ihm.host, config.ihm.port)
     sys.setswitchinterval(SWITCH_SECONDS)
     server.run()

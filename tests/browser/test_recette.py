@@ -127,8 +127,9 @@ def test_three_clients_pass_the_shipped_or_an_imported_acceptance_book_concurren
 ) -> None:
     own = own_book(PACK)
     assert own is not None
+    playable = [case for case in own.cases if not case.has_cut]
     for client, (code, said, report) in results.items():
-        steps = sum(len(case.steps) for case in own.cases) if client == OWN else 126
+        steps = sum(len(case.steps) for case in playable) if client == OWN else 126
         assert (code, report["steps"]["conforme"], said.count("\n  ok ")) == (0, steps, steps), said
         assert (
             f"nobody has looked at {report['values_unseen']} shown" in said
@@ -145,6 +146,39 @@ def test_three_clients_pass_the_shipped_or_an_imported_acceptance_book_concurren
         ("15-SMUR", SMUR, HEALTH_ROBOT),
         ("15-15", HEALTH, HEALTH_ROBOT),
     } <= stages
+
+
+def test_a_hub_that_is_no_demo_refuses_the_cases_with_a_cut_and_does_not_count_them(
+    site: Site, browser: Browser
+) -> None:
+    link = site.invite(OWN)
+    guest, api = Guest(link), f"/api/c/{OWN}/recette"
+    book = json.loads(guest.ask(api))["books"][0]
+    with_cut = [case for case in book["cases"] if "coupure" in case["label"].lower()]
+    counted = len(book["cases"]) - len(with_cut)
+    assert len(with_cut) == 4
+    for case in with_cut:
+        asked = {"book": book["key"], "number": case["number"]}
+        with pytest.raises(HTTPError, match="409") as refused:
+            guest.ask(f"{api}/runs", json.dumps(asked).encode())
+        refused.value.close()
+
+    asked = {"book": book["key"], "number": 0, "is_attended": False, "is_skipped": True}
+    run = json.loads(guest.ask(f"{api}/runs", json.dumps(asked).encode()))
+    assert json.loads(guest.ask(f"{api}/report.json?run={run['id']}"))["book"]["cases"] == counted
+    with recette(site, "run", OWN, "--case", "coupure") as running:
+        said, _ = running.communicate(timeout=RUN_SECONDS)
+    assert (running.returncode, said.count("not on this hub: ")) == (2, 4), said
+
+    with window(browser, bypass_csp=True) as context:
+        page = enter(context, link)
+        page.goto(f"{site.url}/recette/{OWN}/")
+        rows = page.locator(".cases li", has_text="Indisponible sur ce hub")
+        expect(rows).to_have_count(4)
+        expect(rows.get_by_role("button")).to_have_count(0)
+        expect(page.get_by_text(f"/ {counted} cas joués")).to_be_visible()
+        rows.last.scroll_into_view_if_needed()
+        look(page, "recette-no-cuts", "light")
 
 
 def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(

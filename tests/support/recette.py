@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import msgspec
 import orjson
+from msgspec.structs import replace
 
 from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_message
 from clientlib.messages import summary
@@ -134,6 +135,11 @@ def case_of(*steps: tuple[str, str], **more: Any) -> Case:
         for at, (side, name) in enumerate(steps, 1)
     ]
     return Case("15-15", "Essai", "", tuple(made))
+
+
+def without_cut(case: Case) -> Case:
+    """Return a case for the tests of how messages are judged, in which a cut plays no part."""
+    return replace(case, steps=tuple(replace(step, cut=False) for step in case.steps))
 
 
 def _content(name: str) -> dict[str, Any]:

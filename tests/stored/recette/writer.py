@@ -8,7 +8,7 @@ from msgspec.structs import asdict, replace
 
 from tests.stored.databases import NOW, Database
 from tests.stored.values import with_known_fields
-from web.sandbox.recette import store
+from web.sandbox.recette import run, store
 from web.sandbox.recette.book import Book, Case, Edition, Step
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
 from web.sandbox.recette.run import Attempt, Remark, Run
@@ -35,6 +35,7 @@ _STEP_WITH_EVERY_FIELD = with_known_fields(
     kind="Update",
     status="Exercise",
     copies=2,
+    cut=True,
     checks=("Le dossier s'affiche",),
     content=_CONTENT,
     validity={"v3 1": True, "v2 1": False},
@@ -54,7 +55,9 @@ def open_store(file: Path) -> Any:
 def _attempt_with_every_field() -> Attempt:
     path = "$.createCaseHealth.patient[0].age"
     why = ("L'âge diffère.", "The age differs.")
-    return Attempt(
+    cut = getattr(run, "Cut", None)  # earlier formats have none
+    return with_known_fields(
+        Attempt,
         began_at=NOW - 90,
         sent_at=NOW - 80.5,
         ended_at=NOW - 70.25,
@@ -73,6 +76,8 @@ def _attempt_with_every_field() -> Attempt:
         content={"createCaseHealth": {"caseId": "case-in-run"}},
         times=[Time(("createCaseHealth", "decision", 0, "creation"), NOW - 86_400, NOW - 81)],
         status="Exercise",
+        cut=cut and cut(NOW - 82.5, 4),
+        answered=["first-try"],
     )
 
 

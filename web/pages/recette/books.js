@@ -29,7 +29,8 @@ export function bookList({ books, problem }) {
 
 function oneBook(book) {
   const runIds = book.cases.filter((each) => each.last).map((each) => each.last.id);
-  const progress = `${runIds.length} / ${book.cases.length} ${say("cas joués", "cases played")}`;
+  const counted = book.cases.filter((each) => each.is_counted);
+  const progress = `${runIds.length} / ${counted.length} ${say("cas joués", "cases played")}`;
   const categories = new Set(book.cases.map((each) => each.category));
   return html`
     <div class="row">

@@ -142,7 +142,7 @@ function stepButtons(run, step) {
   return [
     run.is_paused ? resume : "",
     shownIndex() === run.at ? "" : toPlayed,
-    step.began_at && step.type === "receive" ? resend : "",
+    step.began_at && step.type === "receive" && !step.cut ? resend : "",
     step.began_at ? redo : "",
     run.fixed_at === null ? button(say("Abandonner", "Give up"), giveUp, "plain push") : "",
   ];
@@ -150,12 +150,13 @@ function stepButtons(run, step) {
 
 function events(run, step) {
   const fault = step.values.find((value) => value.kind === "fault");
-  const isSkipped = step.type === "send" && !step.awaited;
+  const isSkipped = step.type === "send" && !step.awaited && !step.cut;
   const isWaiting =
     step.began_at && !step.ended_at && !isSkipped && !run.is_closed && !run.is_paused;
   const remarks = step.remarks.filter((remark) => !remark.is_of_earlier_attempt);
   const line = (colour, words) => html`<li class=${colour}>${words}</li>`;
   return html`<ul class="events" aria-live="polite">
+    ${step.cut?.at ? line("good", `✓ ${clock(step.cut.at, "medium")} ${step.cut.text}`) : ""}
     ${step.sent_at ? line("good", sending(step)) : ""}
     ${step.answer_id && !fault ? line("good", acknowledgement(step)) : ""}
     ${step.supplier === "page" ? line("warn", WORDS.byPage) : ""}
@@ -173,12 +174,24 @@ function sending({ type, sent_at, sent_by }) {
   return `✓ ${say("envoyé", "sent")} ${time} ${sent_by}`;
 }
 
-function acknowledgement({ sent_at, ended_at, answered_by }) {
+function acknowledgement({ sent_at, ended_at, answered_by, cut }) {
+  if (cut) {
+    return `✓ ${answeredCases(cut)} ${answered_by}`;
+  }
   const delay = duration(1000 * Math.max(0, ended_at - sent_at));
   return `✓ ${say("acquitté en", "acknowledged in")} ${delay} ${answered_by}`;
 }
 
+const answeredCases = ({ answered, cases }) =>
+  `${answered} / ${cases} ${say("dossiers acquittés", "cases acknowledged")}`;
+
 function awaited(step) {
+  if (step.cut && !step.cut.at) {
+    return say("le hub va couper vos connexions…", "the hub is about to cut your connections…");
+  }
+  if (step.cut?.cases) {
+    return `${answeredCases(step.cut)}…`;
+  }
   if (step.type === "send") {
     return say("nous attendons votre message…", "waiting for your message…");
   }

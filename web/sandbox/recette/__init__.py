@@ -15,6 +15,7 @@ and ends with a verdict (docs/reference/acceptance-book.md).
 - `runner` executes runs through the robot, `store` saves them, and `api` serves them.
 - `ack_check` fails the steps that the software has read with automatic acknowledgement.
 - `actions` is what a tester can do in a run.
+- `cutting` plays the steps in which a demo's hub cuts connections. `cuts` has their rules.
 - `view` and `report` present the results.
 - `remote` is the API's client, for `hubex recette run` and for the simulated vendor in `play`.
 """

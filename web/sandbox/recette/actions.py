@@ -82,6 +82,8 @@ def _repeat(runner: Runner, run: Run, asked: Action) -> None:
     if asked.action == "redo":
         transitions.reset(run, asked.step)
         runner.go_to(run, asked.step)
+    elif run.case.steps[asked.step].cut:
+        raise ApiError(409, "Recommencez plutôt cette étape.", "Start this step over instead.")
     elif run.case.steps[asked.step].type == "receive":
         runner.send_again(run, asked.step)
     else:

@@ -29,11 +29,12 @@ from router.observe.audit import Audit
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from validators import Lang
+from web.sandbox import stories
 from web.sandbox.connection.players import Player
 from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import actions, report, view
 from web.sandbox.recette.ack_check import AckCheck
-from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
+from web.sandbox.recette.book import Case, Shelved, own_book, read_book, shelved
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of, report_id_in
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
@@ -102,6 +103,20 @@ def _ack_check(request: Request) -> AckCheck:
     return check
 
 
+def _can_cut(request: Request) -> bool:
+    can_cut: bool = request.app.state.can_cut
+    return can_cut
+
+
+def _is_counted(case: Case, can_cut: bool) -> bool:
+    """Return whether a test case is part of its book on this hub."""
+    return can_cut or not case.has_cut
+
+
+def _count_cases(book: Shelved, can_cut: bool) -> int:
+    return sum(_is_counted(book.case(number), can_cut) for number in range(len(book.cases)))
+
+
 def _books(request: Request, party: Party) -> dict[str, Shelved]:
     """Return the books offered to a client, by key.
 
@@ -126,12 +141,25 @@ async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
 
     def respond() -> Response:
         shown = _described(request, sandbox, run)
+        step = shown["steps"][run.at]
         if is_for_script and more["is_paused"]:
             # A script sends what is awaited only once, and a paused run would not take it.
-            shown["steps"][run.at].pop("awaited", None)
+            step.pop("awaited", None)
+        elif is_for_script and "awaited" in step and run.vhost in sandbox.parties.packs:
+            step["awaited"]["message"] = _ready_to_send(step["awaited"], run, sandbox)
         return answer(shown | more)
 
     return await run_in_threadpool(respond)
+
+
+def _ready_to_send(awaited: view.View, run: Run, sandbox: Sandbox) -> msgspec.Raw:
+    """Return the example of an awaited step in an envelope, with a new id."""
+    pack = sandbox.parties.packs[run.vhost]
+    return msgspec.Raw(
+        stories.wrap(
+            awaited["example"], pack, run.client, run.partner, awaited["kind"], awaited["status"]
+        )
+    )
 
 
 def _run(request: Request, party: Party, identifier: str) -> Run:
@@ -151,7 +179,8 @@ async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
 
 async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """List the books, with where each test case can run and the result of its last run."""
-    stages = await stages_of(party, sandbox.parties, sandbox.robots)
+    can_cut = _can_cut(request)
+    stages = await stages_of(party, sandbox.parties, sandbox.robots, can_cut=can_cut)
     lang = _lang(request)
     async with turn(guest_of(request)):
         books = _books(request, party).values()
@@ -165,7 +194,7 @@ async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
         results = {
             case: asdict(run) | {"is_given_up": run.id in given_up} for case, run in last.items()
         }
-        listed = (_listed(each, stages, results, resumable, lang) for each in books)
+        listed = (_listed(each, stages, results, resumable, lang, can_cut) for each in books)
         return await run_in_threadpool(lambda: answer({"books": list(listed)}))
 
 
@@ -175,6 +204,7 @@ def _listed(
     last: dict[tuple[str, int], view.View],
     resumable: dict[tuple[str, int], str],
     lang: Lang,
+    can_cut: bool,
 ) -> view.View:
     def listed(number: int) -> view.View:
         case = book.case(number)
@@ -183,6 +213,7 @@ def _listed(
         facts = {
             "number": number,
             "steps": len(case.steps),
+            "is_counted": _is_counted(case, can_cut),
             "last": last.get((book.edition.key, number)),
             "resumable": resumable.get((book.edition.key, number)),
         }
@@ -224,7 +255,7 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """
     asked = await body_of(request, _Start)
     guest = guest_of(request)
-    stages = await stages_of(party, sandbox.parties, sandbox.robots)
+    stages = await stages_of(party, sandbox.parties, sandbox.robots, can_cut=_can_cut(request))
     connected = await _software(sandbox, party) or {}
     async with turn(guest):
         book = _books(request, party).get(asked.book)
@@ -353,9 +384,9 @@ async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Resp
                 400, "Un rapport a un seul passage par cas.", "A report has one run of each case."
             )
         book = _books(request, party).get(runs[0].edition.key)
-        facts = confirmation_of(
-            runs, len(book.cases) if book else None, sandbox.parties.config.hub.id, time.time()
-        )
+        now = time.time()  # the runs may change while the cases are counted
+        count = await run_in_threadpool(_count_cases, book, _can_cut(request)) if book else None
+        facts = confirmation_of(runs, count, sandbox.parties.config.hub.id, now)
         return await run_in_threadpool(
             _report, request, sandbox, runs, _runner(request).store.issue(facts)
         )

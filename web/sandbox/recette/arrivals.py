@@ -9,6 +9,7 @@ from clientlib.acknowledge import RECEIVED
 from clientlib.messages import USE_CASES, Summary, use_case_of
 from router.core.protocol.message_ids import ERROR_STEP
 from validators import Pack
+from web.sandbox.recette import cuts
 from web.sandbox.recette.judging import add_contradictions, judge_message
 from web.sandbox.recette.run import MOST_REMARKS, Attempt, Run, Supplier, step_that_sent
 from web.sandbox.recette.step_content import REFERENCES, reference_in
@@ -130,8 +131,9 @@ def _take_answer(
 ) -> None:
     """Apply the vendor's acknowledgement or error report to the step that it refers to.
 
-    The answer ends that step. A refusal also fails it, unless the next step asks for an answer and
-    judges this one. `is_awaited` says that the answer is itself the message of a step.
+    The answer ends that step, or in a step with a cut the last answer does. A refusal also fails
+    it, unless the next step asks for an answer and judges this one. `is_awaited` says that the
+    answer is itself the message of a step.
     """
     answer_id = read.distribution_id
     about = reference_in(content)
@@ -166,9 +168,11 @@ def _take_answer(
         attempt.remark(
             now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id
         )
-    attempt.supplier = attempt.supplier if attempt.answer_id else supplier
-    attempt.answer_id = attempt.answer_id or answer_id
-    attempt.ended_at = attempt.ended_at or now
+    if not attempt.answer_id and attempt.supplier != "page":
+        attempt.supplier = supplier
+    if not run.case.steps[at].cut or cuts.note_answer(attempt, about):
+        attempt.answer_id = attempt.answer_id or answer_id
+        attempt.ended_at = attempt.ended_at or now
 
     refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
     if supplier == "page":

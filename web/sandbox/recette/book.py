@@ -23,6 +23,7 @@ from validators.documents import Document, judge, validation_result
 from validators.input_files import input_files
 from web.sandbox.recette.values import (
     MOST_DEPTH,
+    case_of,
     is_searchable,
     is_supported,
     leaves,
@@ -72,13 +73,15 @@ class Step(
     model: str | None = ""
     ignored: _Paths | None = ()
     overridden: _Paths | None = ()
-    # The next five are hubex's own.
+    # The next six are hubex's own.
     optional: _Paths = ()
     """The fields that the vendor may leave out, and that are compared if it sends them."""
     kind: Literal["", "Report", "Update", "Cancel"] = ""
     status: Literal["Actual", "Exercise"] = "Actual"
     copies: Annotated[int, Meta(ge=1, le=3)] = 1
     checks: Annotated[tuple[str, ...], Meta(max_length=100)] = ()
+    cut: bool = False
+    """Whether the hub cuts the software's connections in this step (see `cuts`)."""
     content: dict[str, Any] = {}
     """The parsed content of the step's file, as `{root element: body}`."""
     validity: dict[str, bool] = {}
@@ -137,6 +140,10 @@ class Case(Struct, frozen=True):
     def is_strict(self) -> bool:
         """Whether texts must match character by character in this test case."""
         return self.category == "Robustesse"
+
+    @property
+    def has_cut(self) -> bool:
+        return any(step.cut for step in self.steps)
 
 
 class Edition(Struct, frozen=True):
@@ -256,6 +263,9 @@ def read_book(
             problem = (
                 f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
             )
+            findings.append(Finding(f"{category}, {raw.label}", problem))
+        if any(step.cut and (len(raw.steps) > 1 or not case_of(step.content)) for step in steps):
+            problem = "a step with `cut` must be the only one, and its file must have a case id"
             findings.append(Finding(f"{category}, {raw.label}", problem))
         cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
     if any(finding.is_error for finding in findings):

@@ -76,6 +76,9 @@ def _reported_facts(run: Run) -> dict[str, Any]:
     facts: dict[str, Any] = msgspec.to_builtins(replace(run, changed_at=0.0, at=0, is_closed=False))
     # Left out, not zeroed, so that a run which was stored without them keeps its report's id.
     del facts["ended_at"], facts["is_set_aside"]
+    if not run.case.has_cut:
+        for step, attempt in zip(facts["case"]["steps"], facts["attempts"], strict=True):
+            del step["cut"], attempt["cut"], attempt["answered"]
     return facts
 
 

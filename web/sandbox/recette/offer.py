@@ -9,6 +9,7 @@ from msgspec import Struct
 from router.core.directory.vhosts import FIRE, Perimeter
 from router.core.message.perimeter import MAY_LEAVE
 from validators import Pack
+from web.sandbox.recette import cuts
 from web.sandbox.recette.book import Case
 from web.sandbox.robot.partner import Robots
 from web.shared.parties import Parties, Party
@@ -23,6 +24,8 @@ class OfferedVhost(Struct, frozen=True):
     perimeter: Perimeter
     pack: Pack
     robots: list[Party]
+    why_no_cut: tuple[str, str] | None
+    """Why the hub does not cut this client's connections, or None if it does."""
 
 
 class Offer(Struct, frozen=True):
@@ -39,17 +42,21 @@ class Offer(Struct, frozen=True):
     """The ids, among the client and the robot, that belong to a health service."""
 
 
-async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[OfferedVhost]:
+async def stages_of(
+    party: Party, parties: Parties, robots: Robots, *, can_cut: bool
+) -> list[OfferedVhost]:
     """Return the vhosts on which the client can run tests, starting with the vhost of `party`.
 
-    Raises ClientError or SettingsError.
+    `can_cut` says whether this hub cuts connections. Raises ClientError or SettingsError.
     """
+    clients = (await parties.newest_content()).clients
     return [
         OfferedVhost(
             each,
             (await parties.directory(each.vhost)).perimeter,
             parties.packs[each.vhost],
             partners,
+            cuts.why_not(each.client, clients) if can_cut else cuts.ONLY_IN_THE_DEMO,
         )
         for each in sorted(
             await parties.of(party.client.id), key=lambda each: each.vhost != party.vhost
@@ -82,6 +89,8 @@ def offer(case: Case, stages: Sequence[OfferedVhost]) -> Offer:
 
 
 def _offer_on(case: Case, stage: OfferedVhost, is_about_fire: bool) -> Offer:
+    if case.has_cut and stage.why_no_cut:
+        return Offer(why=stage.why_no_cut)
     party = stage.party
     robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
     for step in case.steps:

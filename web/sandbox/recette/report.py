@@ -176,8 +176,14 @@ def _what_is_missing(step: View) -> str:
 
 
 def origin_of(step: View) -> list[str]:
-    """Describe who sent a step's message and its answer, and whether comparison was strict."""
-    said = ("message ", step["sent_by"]), ("ack ", step["answered_by"]), ("", step["strict"])
+    """Describe who sent a step's message and its answer, any cut, and a strict comparison."""
+    cut = step.get("cut") or {"text": ""}  # a hub of release 5.0.0 does not say
+    said = (
+        ("", cut["text"]),
+        ("message ", step["sent_by"]),
+        ("ack ", step["answered_by"]),
+        ("", step["strict"]),
+    )
     return [what + words for what, words in said if words]
 
 

@@ -29,6 +29,13 @@ class Remark(Struct, frozen=True):
     """The case id of an unexpected message that came before the run knew its own case id."""
 
 
+class Cut(Struct, frozen=True):
+    """When the hub cut the software's connections, and how many they were."""
+
+    at: float
+    connections: int
+
+
 class Attempt(Struct):
     """The progress and the result of one step. `ended_at` is when the hub judged the step."""
 
@@ -37,7 +44,10 @@ class Attempt(Struct):
     ended_at: float = 0.0
     number: int = 1
     message_ids: list[str] = []
-    """The distributionIDs of the step's message. Each resend adds a new id."""
+    """The distributionIDs of the step's message. Each resend adds a new id.
+
+    In a step with a cut, each id is that of another case.
+    """
     answer_id: str = ""
     supplier: Supplier = ""
     """Whether the software or the page sent the vendor's message or answer in this step.
@@ -57,6 +67,9 @@ class Attempt(Struct):
     """The date-times in `content` that passed their checks."""
     status: str = ""
     """The distributionStatus of the vendor's message."""
+    cut: Cut | None = None
+    answered: list[str] = []
+    """In a step with a cut, those of `message_ids` that the vendor has answered."""
 
     def remark(
         self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = ""
@@ -137,11 +150,13 @@ class Run(Struct):
     def awaited(self) -> int | None:
         """The index of the step that expects the vendor's next message, or None.
 
-        It may lie after the current step, because the software may be ahead of the tester.
+        It may lie after the current step, because the software may be ahead of the tester. A step
+        with a cut expects nothing before that cut.
         """
         for at in range(self.at, len(self.attempts)):
             if self.case.steps[at].type == "send" and not self.attempts[at].ended_at:
-                return at
+                is_early = self.case.steps[at].cut and self.attempts[at].cut is None
+                return None if is_early else at
             if self.case.steps[at].type == "receive" and at > self.at:
                 break
         return None

@@ -9,6 +9,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, suppress
+from functools import partial
 from typing import Any, Final
 
 from admin.health import fetch_health
@@ -24,7 +25,7 @@ from router.tasks import until_one_ends
 from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.history import History
-from web.sandbox.recette import arrivals, step_content, transitions
+from web.sandbox.recette import arrivals, cuts, step_content, transitions
 from web.sandbox.recette.ownership import IDLE_SECONDS, choose, in_play, is_idle
 from web.sandbox.recette.run import MOST_REMARKS, Remark, Run, Supplier, step_that_sent
 from web.sandbox.recette.store import RunStore
@@ -161,23 +162,27 @@ class Runner:
             self.why_away if _has_waited(run) else ""
         )
 
-    def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
-        """Return a context manager that closes this run as unfinished on an unexpected error."""
+    def give_up(self, run: Run, error_name: str) -> None:
+        """Close a run as unfinished, because the hub has met an error in its current step."""
+        if (stored := self.store.run(run.client, run.id)) is not None:
+            texts = (
+                f"Le hub ne peut pas jouer cette étape ({error_name}).",
+                f"The hub cannot play this step ({error_name}).",
+            )
+            stored.attempts[stored.at].remark(time.time(), *texts)
+            stored.is_closed = True
+            self.save(stored)
 
-        def close(error_name: str) -> None:
-            if (stored := self.store.run(run.client, run.id)) is not None:
-                texts = (
-                    f"Le hub ne peut pas jouer cette étape ({error_name}).",
-                    f"The hub cannot play this step ({error_name}).",
-                )
-                stored.attempts[stored.at].remark(time.time(), *texts)
-                stored.is_closed = True
-                self.save(stored)
+    def robots_message(self, run: Run, at: int, content: dict[str, Any]) -> bytes:
+        """Return a new message from the run's robot to its client, for step `at`."""
+        step = run.case.steps[at]
+        pack = self._parties.packs[run.vhost]
+        return stories.wrap(
+            content, pack, run.partner, run.client, step.distribution_kind, step.status
+        )
 
-        return surviving(close)
-
-    def _busy_runs(self) -> list[Run]:
-        """Return the runs that have a message to publish or a running timeout.
+    def busy_runs(self) -> list[Run]:
+        """Return the runs that have a message to publish, a cut to make or a running timeout.
 
         Any other run is not read from the database again until it is next saved, or due to close.
         """
@@ -188,17 +193,17 @@ class Runner:
         self._maybe_busy = {key for key, run in runs.items() if _is_busy(run)}
         return [runs[key] for key in self._maybe_busy]
 
+    def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
+        """Return a context manager that closes this run as unfinished on an unexpected error."""
+        return surviving(partial(self.give_up, run))
+
     def _wake(self) -> None:
         self.more.set()
         self.more = asyncio.Event()
 
     def _enqueue(self, run: Run, at: int, content: dict[str, Any]) -> None:
-        step = run.case.steps[at]
         attempt = run.attempts[at]
-        pack = self._parties.packs[run.vhost]
-        body = stories.wrap(
-            content, pack, run.partner, run.client, step.distribution_kind, step.status
-        )
+        body = self.robots_message(run, at, content)
         attempt.unconfirmed = body.decode()
         attempt.message_ids = [*attempt.message_ids[-20:], summary(body).distribution_id]
 
@@ -287,7 +292,7 @@ class Runner:
         while True:
             more = self.more
             with suppress(sqlite3.Error), surviving():
-                for run in self._busy_runs():
+                for run in self.busy_runs():
                     for at in (
                         at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed
                     ):
@@ -320,7 +325,7 @@ class Runner:
             with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
                 self._note_refusals()
                 self._close_fixed_runs()
-                if waiting := [run for run in self._busy_runs() if _has_waited(run)]:
+                if waiting := [run for run in self.busy_runs() if _has_waited(run)]:
                     await self._expire(waiting)
 
     def _close_fixed_runs(self) -> None:
@@ -397,7 +402,8 @@ class Runner:
 def _is_busy(run: Run) -> bool:
     if run.is_closed or is_idle(run, time.time()):
         return False
-    return bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts)
+    has_to_publish = any(attempt.unconfirmed for attempt in run.attempts)
+    return bool(run.timed) or has_to_publish or cuts.is_due_in(run)
 
 
 def _has_waited(run: Run) -> bool:

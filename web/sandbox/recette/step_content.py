@@ -43,8 +43,11 @@ _WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
 OWNER: Final = ("createCaseHealth", "owner")
 
 
-def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return a step's content as its sender would write it now, and the ids that are new in it."""
+def write(run: Run, at: int, variant: str = "") -> tuple[dict[str, Any], dict[str, str]]:
+    """Return a step's content as its sender would write it now, and the ids that are new in it.
+
+    Each `variant` gets other new ids.
+    """
     step = run.case.steps[at]
     known = run.ids
     moments = [latest_moment(each.content) for each in run.case.steps]
@@ -61,7 +64,7 @@ def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
     ids = dict(known)
     author = run.client if step.type == "send" else run.partner
     content = changed(
-        renew(step.content, ids, step.type, author, run.id, clock), fixed_values(run, at)
+        renew(step.content, ids, step.type, author, run.id + variant, clock), fixed_values(run, at)
     )
     return content, {key: value for key, value in ids.items() if key not in known}
 
@@ -91,11 +94,15 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
         value = Value(path_of(place), Kind.SHOWN, written[place])
         if is_shown:
             shown.append(value)
-    checks = (
+    return [*checks_of(step), *shown]
+
+
+def checks_of(step: Step) -> list[Value]:
+    """Return the statements of the book that a tester rates in a step."""
+    return [
         Value(f"#{number}", Kind.SHOWN, why=(text, text))
         for number, text in enumerate(step.checks, 1)
-    )
-    return [*checks, *shown]
+    ]
 
 
 def fixed_values(run: Run, at: int) -> dict[FieldPath, str]:

@@ -6,8 +6,9 @@ or a timeout. `arrivals` handles the vendor's messages.
 
 from typing import Any, Final
 
+from web.sandbox.recette import cuts
 from web.sandbox.recette.run import Attempt, Run, step_that_sent
-from web.sandbox.recette.step_content import values_to_show, write
+from web.sandbox.recette.step_content import checks_of, values_to_show, write
 from web.sandbox.recette.story import abridged
 from web.sandbox.recette.times import times_written
 from web.sandbox.recette.values import (
@@ -26,7 +27,8 @@ _OUTAGE: Final = (
 def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
     """Make step `at` the current step, and return the content that the robot must now send.
 
-    Return None if the step has already begun, or if the vendor is the sender.
+    Return None if the step has already begun, if the vendor is the sender, or if the step has a
+    cut, whose messages `cutting` sends.
     """
     run.at = at
     attempt = run.attempts[at]
@@ -34,6 +36,9 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
         return None
     attempt.began_at = now
     if run.case.steps[at].type == "send":
+        return None
+    if run.case.steps[at].cut:
+        attempt.values = checks_of(run.case.steps[at])
         return None
     content, attempt.ids = write(run, at)
     attempt.values = values_to_show(run, at, content)
@@ -101,15 +106,15 @@ def expire(run: Run, now: float, hub_back_at: float) -> bool:
     """Fail the steps whose timeout has passed, and return whether any step ended.
 
     A timeout starts again at `hub_back_at`, the time when the hub last recovered from an outage. A
-    step does not time out while the broker has not confirmed the robot's message.
+    step does not time out while the broker has not confirmed the robot's message, nor before a
+    cut.
     """
     seconds = f"{run.timeout_seconds:g} s"
     timed = run.timed
     for step, attempt in timed:
-        if (
-            attempt.unconfirmed
-            or now - max(attempt.began_at, attempt.sent_at, hub_back_at) < run.timeout_seconds
-        ):
+        cut_at = attempt.cut.at if attempt.cut else 0.0
+        waited = now - max(attempt.began_at, attempt.sent_at, cut_at, hub_back_at)
+        if attempt.unconfirmed or cuts.is_due(step, attempt) or waited < run.timeout_seconds:
             continue
         note_outage(attempt, hub_back_at)
         if step.type == "send":
@@ -118,6 +123,8 @@ def expire(run: Run, now: float, hub_back_at: float) -> bool:
                 f"Aucun {step.model} reçu en {seconds}.",
                 f"No {step.model} came within {seconds}.",
             )
+        elif step.cut:
+            attempt.fail(now, *cuts.missing_answers(attempt, seconds))
         elif attempt.wrong_reference:
             texts = (
                 "L'acquittement désigne un autre message.",

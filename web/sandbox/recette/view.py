@@ -12,10 +12,10 @@ from msgspec.structs import asdict
 
 from admin.models.fields import Models
 from validators import Lang
-from web.sandbox.recette import step_content
-from web.sandbox.recette.book import Edition
+from web.sandbox.recette import cuts, step_content
+from web.sandbox.recette.book import Edition, Step
 from web.sandbox.recette.confirmation import Confirmation
-from web.sandbox.recette.run import Remark, Run
+from web.sandbox.recette.run import Attempt, Remark, Run
 from web.sandbox.recette.texts import difference
 from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
 from web.sandbox.recette.verdicts import (
@@ -144,10 +144,11 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
         "sent_by": _SUPPLIERS[sender][side] if attempt.sent_at else "",
         "answered_by": _SUPPLIERS[attempt.supplier][side] if attempt.answer_id else "",
         "strict": _STRICT[side] if run.case.is_strict and step.type == "send" else "",
+        "cut": _cut_of(step, attempt, lang) if step.cut else None,
         "values": [_value(value, run, at, models, lang) for value in attempt.values],
         "remarks": [_remark(each, run, at, lang) for each in attempt.remarks],
     }
-    if at == run.at and step.type == "send" and not attempt.ended_at and not run.is_closed:
+    if at == run.at == run.awaited and not run.is_closed:
         example, _ = step_content.write(run, at)
         to_enter = [
             _value(value, run, at, models, lang)
@@ -160,6 +161,16 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
             "values": to_enter,
         }
     return view
+
+
+def _cut_of(step: Step, attempt: Attempt, lang: Lang) -> View:
+    """Describe the progress of a step with a cut. Its `at` is 0 until the hub has cut."""
+    return {
+        "at": attempt.cut.at if attempt.cut else 0.0,
+        "text": cuts.describe(attempt.cut)[lang == "en"] if attempt.cut else "",
+        "cases": cuts.CASES if step.type == "receive" else 0,
+        "answered": len(attempt.answered),
+    }
 
 
 def _remark(remark: Remark, run: Run, at: int, lang: Lang) -> View:

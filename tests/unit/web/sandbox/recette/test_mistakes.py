@@ -36,6 +36,7 @@ from tests.support.recette import (
     send,
     take,
     take_whole,
+    without_cut,
 )
 from web.sandbox.recette import step_content
 from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
@@ -88,7 +89,7 @@ def cases_of(name: str) -> list[Case]:
 
     return [
         replace(each, steps=tuple(map(ignoring, each.steps))) if "ignored" in name else each
-        for each in book.cases
+        for each in map(without_cut, book.cases)
     ]
 
 

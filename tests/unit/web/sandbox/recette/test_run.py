@@ -21,6 +21,7 @@ from tests.support.recette import (
     report_of,
     send,
     take,
+    without_cut,
 )
 from web.sandbox.recette import report, step_content, transitions, view
 from web.sandbox.recette.book import Case, own_book
@@ -67,7 +68,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
     return run, path
 
 
-@pytest.mark.parametrize("case", BOOK.cases, ids=lambda case: case.label)
+@pytest.mark.parametrize("case", [*map(without_cut, BOOK.cases)], ids=lambda case: case.label)
 def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(
     case: Case,
 ) -> None:
