@@ -17,6 +17,7 @@ from msgspec import Struct
 from admin.topology.file import Others, apply
 from clientlib.connect import ClientError
 from clientlib.language import translate
+from demo import cutter
 from demo.files import (
     CAST,
     EDITOR,
@@ -181,8 +182,11 @@ class DemoHub:
         self._start("run", self.config.http.port, "/readyz")
 
     def _start(self, word: str, port: int, ready_page: str) -> None:
-        command = (*HUBEX, word, "--config")
+        command: tuple[str, ...] = (*HUBEX, word, "--config")
         environment = {processes.TAG: self._tag(word)}
+        if word == "ihm":  # a demo's pages may cut connections, which `hubex ihm` never does
+            command = cutter.PAGES
+            environment |= cutter.pages_environment()
         started = HubexProcess(
             self.config_path,
             self.folder,
