@@ -1,61 +1,28 @@
 """`hubex demo --serve`: a vendor's job learns all from hub.json, and nothing else is opened."""
 
 import json
-import signal
 import socket
 import ssl
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
 import pytest
 
-from demo.hub import WORDS
 from demo.vendor import NAME
-from deploy.local import processes
 from deploy.local.ports import free_base_port
-from tests.support.hub import HUBEX, started
+from tests.support.hub import HUBEX
 from tests.support.needs import RABBITMQ
 from tests.support.pages import page
+from tests.support.throwaway import SECONDS, description, processes_of, serving
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
-SECONDS = 280
 OWN = "fr.health.samu380"
 PUBLIC_NAME = "hub.example"
-
-
-def processes_of(root: Path) -> list[tuple[processes.Process, str]]:
-    folder = root.resolve() / NAME
-    tags = (str(folder), *(f"{folder}/{word}" for word in WORDS))
-    return [(found, tag) for tag in tags for found in processes.find(tag)]
-
-
-@contextmanager
-def serving(root: Path, *options: str) -> Iterator[subprocess.Popen[str]]:
-    try:
-        with started("demo", "--serve", "--root", str(root), *options) as running:
-            yield running
-    finally:
-        for found, tag in processes_of(root):
-            processes.send(found, tag, signal.SIGKILL)
-
-
-def description(root: Path, running: subprocess.Popen[str]) -> dict:
-    """Wait for the file of this very demo."""
-
-    def look() -> dict | None:
-        assert running.poll() is None, running.communicate()
-        with suppress(FileNotFoundError):
-            hub = json.loads((root / NAME / "hub.json").read_text())
-            return hub if hub["pid"] == running.pid else None
-        return None
-
-    return wait_until("the hub is ready", look, SECONDS)
 
 
 def stop_cleanly(root: Path, running: subprocess.Popen[str]) -> None:
