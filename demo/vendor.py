@@ -56,5 +56,11 @@ def _vhosts_for(client: Client, pack: str) -> list[Vhost]:
     if pack not in known:
         raise ClientError(f"there is no pack {pack!r}: give --pack one of {', '.join(known)}")
     perimeters = (HEALTH, FIRE) if client.is_health else (FIRE,)
-    fitting = [each for each in ALONE.vhosts if each.pack == pack and each.perimeter in perimeters]
+    # The first is the one that the kit, `hubex send` and the API use by default.
+    fitting = [
+        each
+        for perimeter in perimeters
+        for each in ALONE.vhosts
+        if (each.pack, each.perimeter) == (pack, perimeter)
+    ]
     return fitting or [Vhost(f"{perimeters[0]}_{pack}", pack, perimeters[0])]

@@ -31,7 +31,7 @@ from web.sandbox.recette.remote import Remote
 
 pytestmark = pytest.mark.needs(RABBITMQ)
 
-GUIDE = Path(__file__).parents[2] / "docs/how-to/editors/run-the-acceptance-book.md"
+GUIDE = Path(__file__).parents[2] / "docs/how-to/editors/test-in-ci.md"
 TWENTY_CASES, SEND_AFTERWARDS = "Coupure au milieu de 20 dossiers", "Envoi après une coupure"
 CLIENT = sys.executable, "client.py"
 
@@ -54,7 +54,7 @@ def remote(hub: dict, client: dict) -> Remote:
 @contextmanager
 def feeding(hub: dict, kit: Path) -> Iterator[None]:
     """Run the guide's script, which hands each awaited message to the first client's kit."""
-    (script,) = re.findall(r"(?s)```sh\n(api=.*?)```", GUIDE.read_text())
+    (script,) = re.findall(r"(?s)```sh\n(kit=.*?done) &", GUIDE.read_text())
     file = kit / "hub.json"
     file.write_text(json.dumps(hub | {"clients": [hub["clients"][0] | {"kit": str(kit)}]}))
     environment = os.environ | {"HUB_FILE": str(file), "no_proxy": "*"}

@@ -1,6 +1,7 @@
 """`hubex demo --serve`: a vendor's job learns all from hub.json, and nothing else is opened."""
 
 import json
+import signal
 import socket
 import ssl
 import subprocess

@@ -74,7 +74,7 @@ def test_a_second_demo_in_a_folder_leaves_the_file_of_the_first(tmp_path: Path) 
 @pytest.mark.parametrize(
     ("client_id", "pack", "wire_format", "vhosts"),
     (
-        (None, None, "json", ("15-nexsis_v1.9", "15-15_v3")),
+        (None, None, "json", ("15-15_v3", "15-nexsis_v1.9")),
         (SAMU, "v2", "json", ("15-15",)),
         ("fr.health.samu380", "v1", "json", ("15-15_v1",)),
         ("fr.fire.sdis-38", None, "xml", ("15-nexsis_v1.9",)),
