@@ -42,7 +42,9 @@ def test_a_client_outside_the_container_exchanges_a_case_with_the_robot(box: Box
         python -u kit/client.py >said 2>&1 & client=$!
         trap 'kill $client' EXIT
         until grep -q '^acquitté {CLIENT}_' said && grep -q '^reçu message fr.health.robot_' said
-        do kill -0 $client || {{ cat said; exit 1; }}; sleep 1; done""")
+        do kill -0 $client || {{ cat said; exit 1; }}; sleep 1; done
+        docker exec hub hubex recette run --client {CLIENT} --case 'Coupure au milieu' >played""")
+    assert "2 cases" in box.run("cat played"), "the broker's tools cut in the container too"
     me = box.run(f"curl -fsS -H 'Authorization: Bearer {hub['token']}' {hub['pages']}/api/me")
     assert not json.loads(me)["is_operator"]
     box.run("docker stop --time 120 hub")
