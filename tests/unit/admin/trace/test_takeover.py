@@ -10,14 +10,17 @@ from unittest.mock import Mock
 
 import pytest
 
+from admin.trace.awaiting import Awaited
+from admin.trace.ending import Undecided
 from admin.trace.live import EventFilter, events_after
 from admin.trace.search import by_filters, by_id
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from storage.database import transaction
+from tests.support.messages import encoded, message
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
-from tests.unit.watch.making import CONTENT, SAMU, answer, event
+from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, event
 from watch.api import EventsError, Query, WatchClient
 from watch.process.metrics import Findings
 from watch.process.pages import WatchPages
@@ -122,3 +125,11 @@ def test_following_shows_once_what_only_the_watch_that_took_over_has(address: Ad
     shown = filter(EventFilter(IDS[0], history).accept, events_after(watch, start, notes.append))
     assert [next(shown), next(shown)] == news
     assert notes == ["another `hubex watch` has taken over: reading its events from the start"]
+
+
+def test_a_sender_that_waits_gives_up_when_another_watch_takes_over(address: Address) -> None:
+    body = encoded(message(SDIS, SAMU.id))
+    awaited = Awaited(address.settings, Mock(content=CONTENT), HUB, "v", body)
+    address.change("newer", 0)
+    with pytest.raises(Undecided, match="has taken over"):
+        awaited.wait()
