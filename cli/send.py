@@ -77,8 +77,9 @@ def run(
     `acknowledged`, and for `delivered`: that is the end of an answer, of a position, and of a
     message to a client with `acknowledges = false`. It is 1 for `refused` (by the hub or the
     recipient), `overdue`, `expired`, `parked`, `discarded` and `lost`. It is 2 if the end is not
-    known after the model's deadline and 90 s more. Nothing is sent if the watch is down, or if the
-    id was used before for a message that the hub did not refuse.
+    known after the model's deadline and 90 s more, or if a partner hub sends an error report in its
+    own name. Nothing is sent if the watch is down, or if the id was used before for a message that
+    the hub did not refuse.
     """
     if kind and kind not in KINDS:
         fail(f"--kind is one of {', '.join(KINDS)}")

@@ -87,7 +87,11 @@ class SentMessage:
         return next((each for each in found if each.subject in whole), None)
 
     def ending(self) -> Ending | None:
-        """Return how the message has ended, or None if more must be waited for."""
+        """Return how the message has ended, or None if more must be waited for.
+
+        Raises Undecided after a partner hub's own error report. No event says whether that is a
+        refusal or an overdue notice, and this hub sends no notice after it.
+        """
         status = self.status()
         if status is None:
             return None
@@ -102,6 +106,11 @@ class SentMessage:
         for part in statuses(self._own):
             if part.last.dead_in:
                 return _ending_of(part)
+        if report := self._report_of_partner_hub(delivery):
+            raise Undecided(
+                f"the partner hub {report.client} has sent an error report, which is a refusal or "
+                f"an overdue notice: read {report.distribution_id} in the sender's info inbox"
+            )
         return None if self._needs_acknowledgement(delivery) else _ending_of(status)
 
     def parts_unacknowledged(self) -> int:
@@ -128,6 +137,16 @@ class SentMessage:
 
     def _delivery(self) -> MessageEvent | None:
         return next((event for event in self._own if event.action == Action.FORWARDED), None)
+
+    def _report_of_partner_hub(self, delivery: MessageEvent) -> MessageEvent | None:
+        """Return an error report that the hub of the message's recipient wrote in its own name."""
+        reader = names.reader_of(delivery.queue)
+        for each in self._answers:
+            is_from_hub = each.sender == each.client == reader != delivery.recipient
+            is_to_sender = each.recipient in (delivery.sender, delivery.client)
+            if each.kind == "Error" and is_from_hub and is_to_sender:
+                return each
+        return None
 
     def _is_own(self, event: MessageEvent) -> bool:
         has_id = not self.ids.isdisjoint((event.distribution_id, own_id(event.distribution_id)))

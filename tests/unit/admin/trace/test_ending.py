@@ -87,6 +87,26 @@ def test_the_answer_to_another_body_with_the_same_id_is_not_taken_for_this_ones(
         word_after(replace(DELIVERED, body_sha256="another"), answer(ID))
 
 
+def test_a_partner_hubs_own_report_ends_the_wait_without_a_verdict() -> None:
+    to_room = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS}
+    from_room = {"sender": SDIS, "client": HUB.id, "recipient": SAMU.id}
+    acknowledgement = answer(ID, NOW + 2, **from_room)
+    report = replace(acknowledgement, distribution_id="report", kind="Error", sender=HUB.id)
+    sent = SentMessage(SAMU.id, BODY, CONTENT, lambda: 1)
+    sent.take(event(ID, queue=HUB.inbox("message"), **to_room))
+    sent.take(replace(report, sender="fr.fire.other", client="fr.fire.other"))
+    sent.take(replace(report, recipient="fr.health.other"))
+    assert sent.ending() is None
+
+    sent.take(report)
+    with pytest.raises(Undecided, match=f"{HUB.id} has sent an error report"):
+        sent.ending()
+
+    sent.take(acknowledgement)
+    ending = sent.ending()
+    assert ending is not None and ending.word == "acknowledged"
+
+
 @pytest.mark.parametrize(
     ("earlier", "is_confusing"),
     [
