@@ -12,7 +12,6 @@ from typing import Any, Final
 
 import orjson
 
-from demo.files import ROBOTS
 from demo.hub import Site, lock_folder
 from demo.throwaway import ThrowawayHub
 from demo.vendor import vendor_clients
@@ -68,7 +67,7 @@ def _description(
         "clients": [
             _client(client) | {"kit": str(kits[client.id])} for client in vendor_clients(site)
         ],
-        "robots": [_client(robot) for robot in ROBOTS],
+        "robots": [_client(robot) for robot in site.robots],
         "config": str(hub.config_path),
         "log": str(hub.log_path),
         "pid": os.getpid(),

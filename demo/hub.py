@@ -56,7 +56,8 @@ STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 class Site(Struct, frozen=True):
     """The description of a demo hub.
 
-    `name` names its folder and its broker. `workers` 0 means one worker for each core.
+    `name` names its folder and its broker. `workers` 0 means one worker for each core. Those
+    of `robots` that are among `clients` answer by themselves.
     """
 
     name: str = "demo"
@@ -64,6 +65,7 @@ class Site(Struct, frozen=True):
     clients: tuple[Client, ...] = (*PAIR, *CAST.values(), EDITOR, *ROBOTS)
     vhosts: tuple[Vhost, ...] = (*VHOSTS, STORY_VHOST)
     workers: int = 0
+    robots: tuple[Client, ...] = ROBOTS
 
 
 ALONE: Final = Site()
@@ -243,7 +245,7 @@ class DemoHub:
             "hub": {"id": self._site.hub_id},
             "ihm": {
                 "vhosts": [vhost.name for vhost in self._site.vhosts],
-                "robots": [robot.id for robot in ROBOTS if robot in self._site.clients],
+                "robots": [each.id for each in self._site.robots if each in self._site.clients],
             },
             "log": {"target": str(self.log_path)},
             "workers": {"count": self._site.workers, "drain_seconds": 5},

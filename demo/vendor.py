@@ -30,21 +30,33 @@ def vendor_site(client_id: str | None, wire_format: Format | None, pack: str | N
     ClientError if the id or the pack cannot be used.
     """
     own = replace(EDITOR, id=EDITOR.id if client_id is None else client_id, format=wire_format)
-    _check_id(own)
     own_vhosts = _vhosts_for(own, DEFAULT_PACK if pack is None else pack)
+    robots = _robots_for(own_vhosts[0])
+    _check_id(own, robots)
     own = replace(own, vhosts=tuple(vhost.name for vhost in own_vhosts))
     peers = (each for each in PEERS if each.id != own.id)
     vhosts = tuple(dict.fromkeys((*ALONE.vhosts, *own_vhosts)))
-    return Site(NAME, clients=(own, *peers, *ROBOTS), vhosts=vhosts, workers=1)
+    return Site(NAME, clients=(own, *peers, *robots), vhosts=vhosts, workers=1, robots=robots)
 
 
 def vendor_clients(site: Site) -> list[Client]:
     """Return the clients that the vendor may act as, his own first."""
-    return [client for client in site.clients if client not in ROBOTS]
+    return [client for client in site.clients if client not in site.robots]
 
 
-def _check_id(client: Client) -> None:
-    if any(robot.id == client.id for robot in ROBOTS):
+def _robots_for(vhost: Vhost) -> tuple[Client, ...]:
+    """Return the demo's robots, with one on `vhost`: the acceptance book is played only there."""
+    if vhost in ALONE.vhosts:
+        return ROBOTS
+    robots = {robot.id: robot for robot in ROBOTS}
+    robot_id = f"{ROBOTS[0].id}-{vhost.pack}"
+    robot = robots.get(robot_id, replace(ROBOTS[0], id=robot_id, vhosts=()))
+    robots[robot_id] = replace(robot, vhosts=(*robot.vhosts, vhost.name))
+    return tuple(robots.values())
+
+
+def _check_id(client: Client, robots: tuple[Client, ...]) -> None:
+    if any(robot.id == client.id for robot in robots):
         raise ClientError(f"{client.id} is a robot of the demo: give --client another id")
     if faults := faults_of([client], USUAL_IDS):
         raise ClientError(f"--client: {faults[0]}")

@@ -36,6 +36,7 @@ def refusal(root: Path, options: str) -> str:
         ("--serve --mesh", "leave out --mesh"),
         ("--serve --amqp-port 5671 --pages-port 5671", "give two ports"),
         ("--serve --client fr.health.robot", "is a robot"),
+        ("--serve --client fr.health.robot-v1 --pack v1", "is a robot"),
         ("--serve --client a/b", "--client: client"),
         ("--serve --pack v0", "give --pack one of v1, v2, v3"),
         ("--expose hub", "--expose is for a throw-away hub: add --serve"),
@@ -79,6 +80,7 @@ def test_a_second_demo_in_a_folder_leaves_the_file_of_the_first(tmp_path: Path) 
         ("fr.health.samu380", "v1", "json", ("15-15_v1",)),
         ("fr.fire.sdis-38", None, "xml", ("15-nexsis_v1.9",)),
         ("fr.fire.sdis-38", "v2", "xml", ("15-18_v2",)),
+        ("fr.fire.sdis-38", "v1", "xml", ("15-18_v1",)),
     ),
 )
 def test_the_vendors_client_is_on_the_vhosts_of_its_force_and_version(
@@ -90,6 +92,9 @@ def test_the_vendors_client_is_on_the_vhosts_of_its_force_and_version(
     assert (own.wire_format, own.vhosts) == (wire_format, vhosts)
     assert {packs[name] for name in vhosts} == {pack or "v3"}
     assert faults_of(site.clients) == ()
+    # Without a robot beside it, the client could play no case of the acceptance book.
+    assert set(vhosts) <= {name for robot in site.robots for name in robot.vhosts}
+    assert set(site.robots) <= set(site.clients)
 
 
 def test_the_brokers_own_ports_avoid_those_that_the_user_has_fixed() -> None:
