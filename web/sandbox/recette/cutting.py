@@ -102,8 +102,8 @@ class Cutting:
     async def _send_across_a_cut(self, run: Run) -> None:
         self._change(run, _forget_cases)
         connections = 0
+        client = await self._client(run)  # to release even if it may no longer be cut
         if await self._once_connected(run, self._cutter.hold):
-            client = await self._client(run)
             try:
                 await self._send(run, cuts.BEFORE_CUT)
                 connections = await asyncio.to_thread(
