@@ -62,6 +62,9 @@ def test_the_guide_has_at_most_500_words_in_each_language():
 @pytest.mark.needs(NODE)
 def test_the_job_passes_with_the_kits_client_and_generates_types(wheel, tmp_path):
     software, job, types = blocks(ENGLISH)
+    left_by_a_killed_job = tmp_path / "hub/demo-serve/hub.json"
+    left_by_a_killed_job.parent.mkdir(parents=True)
+    left_by_a_killed_job.write_text("{}")
     code, output = run_job(tmp_path, wheel, job + types, software)
     assert code == 0, output
     assert failed_steps(tmp_path) == []
