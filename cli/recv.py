@@ -39,7 +39,8 @@ def run(
         float | None, typer.Option(min=0, metavar="S", help="Exit after S seconds.")
     ] = None,
     vhost: Annotated[
-        str, typer.Option(help="The vhost to connect to; by default the client's first vhost.")
+        str,
+        typer.Option(help="The vhost; by default the hub's first on which the client receives."),
     ] = "",
     config: ConfigFile = None,
 ) -> None:

@@ -58,7 +58,8 @@ def run(
         ),
     ] = "",
     vhost: Annotated[
-        str, typer.Option(help="The vhost to connect to; by default the client's first vhost.")
+        str,
+        typer.Option(help="The vhost; by default the hub's first on which the client receives."),
     ] = "",
     wait: Annotated[
         bool,

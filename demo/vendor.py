@@ -35,7 +35,8 @@ def vendor_site(client_id: str | None, wire_format: Format | None, pack: str | N
     _check_id(own, robots)
     own = replace(own, vhosts=tuple(vhost.name for vhost in own_vhosts))
     peers = (each for each in PEERS if each.id != own.id)
-    vhosts = tuple(dict.fromkeys((*ALONE.vhosts, *own_vhosts)))
+    # `hubex send` and the API take the hub's first vhost on which the client receives.
+    vhosts = tuple(dict.fromkeys((*own_vhosts, *ALONE.vhosts)))
     return Site(NAME, clients=(own, *peers, *robots), vhosts=vhosts, workers=1, robots=robots)
 
 
@@ -63,12 +64,14 @@ def _check_id(client: Client, robots: tuple[Client, ...]) -> None:
 
 
 def _vhosts_for(client: Client, pack: str) -> list[Vhost]:
-    """Return the demo's vhosts that serve the client in this pack, or else a new one."""
+    """Return the demo's vhosts that serve the client in this pack, its own force's first.
+
+    If there is none, return a new one.
+    """
     known = sorted(manifest.parent.name for manifest in shipped_packs().glob(f"*/{MANIFEST}"))
     if pack not in known:
         raise ClientError(f"there is no pack {pack!r}: give --pack one of {', '.join(known)}")
     perimeters = (HEALTH, FIRE) if client.is_health else (FIRE,)
-    # The first is the one that the kit, `hubex send` and the API use by default.
     fitting = [
         each
         for perimeter in perimeters

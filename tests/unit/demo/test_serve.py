@@ -90,6 +90,7 @@ def test_the_vendors_client_is_on_the_vhosts_of_its_force_and_version(
     own = site.clients[0]
     packs = {vhost.name: vhost.pack for vhost in site.vhosts}
     assert (own.wire_format, own.vhosts) == (wire_format, vhosts)
+    assert site.vhosts[0].name == vhosts[0], "the default of `hubex send` is the kit's"
     assert {packs[name] for name in vhosts} == {pack or "v3"}
     assert faults_of(site.clients) == ()
     # Without a robot beside it, the client could play no case of the acceptance book.
