@@ -16,6 +16,7 @@ from validators.manifest import MANIFEST
 NAME: Final = "demo-serve"
 """The name of the hub's folder. The ordinary demo keeps its data, so it has another."""
 DEFAULT_PACK: Final = "v3"
+_PEERS_VHOSTS: Final = (STORY_VHOST, VHOSTS[0])
 PEERS: Final = (
     replace(EDITOR, id=SAMU, vhosts=(STORY_VHOST.name,)),
     replace(EDITOR, id=SDIS, format=Format.JSON, vhosts=(VHOSTS[0].name,)),
@@ -36,7 +37,7 @@ def vendor_site(client_id: str | None, wire_format: Format | None, pack: str | N
     own = replace(own, vhosts=tuple(vhost.name for vhost in own_vhosts))
     peers = (each for each in PEERS if each.id != own.id)
     # `hubex send` and the API take the hub's first vhost on which the client receives.
-    vhosts = tuple(dict.fromkeys((*own_vhosts, *ALONE.vhosts)))
+    vhosts = tuple(dict.fromkeys((*own_vhosts, *_PEERS_VHOSTS)))
     return Site(NAME, clients=(own, *peers, *robots), vhosts=vhosts, workers=1, robots=robots)
 
 
@@ -46,14 +47,12 @@ def vendor_clients(site: Site) -> list[Client]:
 
 
 def _robots_for(vhost: Vhost) -> tuple[Client, ...]:
-    """Return the demo's robots, with one on `vhost`: the acceptance book is played only there."""
-    if vhost in ALONE.vhosts:
-        return ROBOTS
-    robots = {robot.id: robot for robot in ROBOTS}
-    robot_id = f"{ROBOTS[0].id}-{vhost.pack}"
-    robot = robots.get(robot_id, replace(ROBOTS[0], id=robot_id, vhosts=()))
-    robots[robot_id] = replace(robot, vhosts=(*robot.vhosts, vhost.name))
-    return tuple(robots.values())
+    """Return the robots of the peers' vhosts, and one on `vhost`, where the book is played."""
+    names = {each.name for each in _PEERS_VHOSTS}
+    robots = tuple(robot for robot in ROBOTS if names.issuperset(robot.vhosts))
+    if vhost in _PEERS_VHOSTS:
+        return robots
+    return *robots, replace(robots[0], id=f"{robots[0].id}-{vhost.pack}", vhosts=(vhost.name,))
 
 
 def _check_id(client: Client, robots: tuple[Client, ...]) -> None:
