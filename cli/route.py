@@ -15,7 +15,7 @@ from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import printable
 from clientlib.language import locale_language
 from clientlib.message_file import MessageFile
-from router.directory.rules import rules_of
+from router.directory.rules import rules_of_all_vhosts
 from router.settings.packs import Packs
 from validators import Fault, sentence
 
@@ -61,12 +61,7 @@ def route(
             raise typer.Exit(1)
         message = None if body is None else MessageFile(body, model)
         version = asyncio.run(directory_in_force(settings))
-        files = Packs(settings.packs.folder)
-        all_rules = rules_of(
-            settings,
-            version,
-            {each.name: files.load(each.pack)[1] for each in version.content.vhosts},
-        )
+        all_rules = rules_of_all_vhosts(settings, version, Packs(settings.packs.folder))
         passes = []
         for rules in all_rules.values():
             client = publisher_of(rules, sender)

@@ -11,9 +11,9 @@ from admin.trace.story import describe
 from router.core.directory.clients import Client
 from router.core.directory.version import Version
 from router.core.routing.decisions import Relay
-from router.directory.rules import rules_of
+from router.directory.rules import rules_of_all_vhosts
 from router.settings.config import Config
-from router.settings.packs import pack_of
+from router.settings.packs import Packs
 from watch.api import OVERDUE, EventsError, Query, SameWatchClient, WatchChanged
 from watch.asking import Unanswered
 from watch.state import State
@@ -111,8 +111,6 @@ def _count_parts(
     settings: Config, version: Version, client: Client, vhost: str, body: bytes, now: datetime
 ) -> int:
     """Return how many messages the recipient gets for a body, by the router's own code."""
-    directories = version.directories(settings.hub.id)
-    packs = {name: pack_of(settings, directory) for name, directory in directories.items()}
-    rules = rules_of(settings, version, packs)[vhost]
+    rules = rules_of_all_vhosts(settings, version, Packs(settings.packs.folder))[vhost]
     decision = decision_about(rules, client, body, now)
     return len(decision.bodies) if isinstance(decision, Relay) else 1

@@ -10,7 +10,7 @@ from cli.parts.authority import authority_of
 from cli.parts.terminal import say
 from router.core.directory.clients import clients_of_login
 from router.core.directory.version import Version
-from router.directory.rules import rules_of
+from router.directory.rules import rules_of_all_vhosts
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError
@@ -30,9 +30,7 @@ def write_kit(config: Config, version: Version, packs: Packs, client_id: str, ta
     SettingsError.
     """
     clients = version.content.clients
-    all_rules = rules_of(
-        config, version, {each.name: packs.load(each.pack)[1] for each in version.content.vhosts}
-    )
+    all_rules = rules_of_all_vhosts(config, version, packs)
     directories = [
         rules.directory for rules in all_rules.values() if client_id in rules.directory.by_id
     ]
