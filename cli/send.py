@@ -13,7 +13,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.files import ModelName, content_of
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from clientlib.connect import ClientError, client_in, directory_in_force
+from clientlib.connect import ClientError, client_in, directory_in_force, find_client
 from clientlib.display import printable
 from clientlib.message_file import MessageFile
 from clientlib.reconnect import Retries
@@ -97,20 +97,20 @@ def run(
         if wait:
             _send_and_wait(settings, client, body, kind, vhost)
         else:
-            _confirm(asyncio.run(send(settings, client, body, kind=kind, vhost=vhost, say=tell)))
+            _print_confirm(
+                asyncio.run(send(settings, client, body, kind=kind, vhost=vhost, say=tell))
+            )
 
 
 def _send_and_wait(settings: Config, client_id: str, body: bytes, kind: str, vhost: str) -> None:
     """Send the message, print how it has ended, and exit with 1 unless it has ended well."""
-    client, directory = asyncio.run(
-        Retries(tell).run(lambda: client_in(settings, client_id, vhost))
-    )
     version = asyncio.run(Retries(tell).run(lambda: directory_in_force(settings)))
+    client, directory = find_client(settings, version, client_id, vhost)
     with failing(Undecided, EventsError, prefix="not sent: "):
         awaited = Awaited(settings, version, client, directory.vhost, body)
     sending = send(settings, client_id, body, kind=kind, vhost=vhost, say=tell)
     try:
-        _confirm(asyncio.run(asyncio.wait_for(sending, SEND_SECONDS)))
+        _print_confirm(asyncio.run(asyncio.wait_for(sending, SEND_SECONDS)))
     except TimeoutError:
         fail("the broker has not confirmed the message, which may still leave: see `hubex health`")
     with failing(Undecided, EventsError, prefix="sent, but its end is not known: "):
@@ -120,7 +120,7 @@ def _send_and_wait(settings: Config, client_id: str, body: bytes, kind: str, vho
         raise typer.Exit(1)
 
 
-def _confirm(sent: Sent) -> None:
+def _print_confirm(sent: Sent) -> None:
     name = printable(sent.distribution_id) or "a message without distributionID"
     say(f"sent {name}  key {sent.key}  confirmed in {sent.latency_ms:.1f} ms")
 

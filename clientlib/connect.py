@@ -128,12 +128,19 @@ async def directory_in_force(config: Config) -> Version:
 
 
 async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Client, Directory]:
-    """Look a client up in the directory, and return it with the directory of one of its vhosts.
+    """Like `find_client`, in the directory that is in force."""
+    return find_client(config, await directory_in_force(config), client_id, vhost)
+
+
+def find_client(
+    config: Config, version: Version, client_id: str, vhost: str
+) -> tuple[Client, Directory]:
+    """Look a client up in a version, and return it with the directory of one of its vhosts.
 
     That vhost is `vhost`, or by default the first vhost in which the client receives. Raises
     ClientError or SettingsError.
     """
-    directories = (await directory_in_force(config)).directories(config.hub.id)
+    directories = version.directories(config.hub.id)
     if vhost and vhost not in directories:
         raise ClientError(f"vhost {vhost!r} is not in the directory: {_listed(directories)}")
     for name, directory in directories.items():
