@@ -23,13 +23,18 @@ def translate(french: str, english: str) -> str:
 
 
 def translate_cause(cause: str) -> str:
-    """Return the locale's half of a refusal's cause, which is French, a slash, and English.
+    """Return the locale's half of a refusal's cause."""
+    return translate(*split_cause(cause))
+
+
+def split_cause(cause: str) -> tuple[str, str]:
+    """Return both halves of a refusal's cause, which is French, a slash, and English.
 
     Both halves may quote a value that has a slash, so the middle slash divides them. A text without
-    a middle slash is returned whole.
+    a middle slash is returned whole, twice.
     """
     parts = cause.split(_SEPARATOR)
     middle, is_odd = divmod(len(parts), 2)
     if is_odd:
-        return cause
-    return translate(_SEPARATOR.join(parts[:middle]), _SEPARATOR.join(parts[middle:]))
+        return cause, cause
+    return _SEPARATOR.join(parts[:middle]), _SEPARATOR.join(parts[middle:])

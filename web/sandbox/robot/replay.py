@@ -10,6 +10,7 @@ from datetime import datetime
 
 from admin.route import decision_about
 from clientlib.connect import ClientError
+from clientlib.language import split_cause
 from clientlib.message_file import MessageFile
 from clientlib.messages import summary
 from router.core.directory.clients import Client, force_of
@@ -51,7 +52,7 @@ def replayed(
     decision = decision_about(rules, robot, body, now)
     # The hub's error report would go to the robot, and the guest would wait in vain.
     if isinstance(decision, Refuse):
-        french, _, english = str(decision.cause).partition(" / ")
+        french, english = split_cause(decision.cause)
         raise ApiError(
             422,
             f"Pas envoyé, le hub le refuserait de {robot.id} : {french}",
