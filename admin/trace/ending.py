@@ -1,6 +1,6 @@
 """Decides from the hub's events whether a message that was just sent has ended, and how. No I/O.
 
-The states are those of `hubex trace`. This module adds what a sender needs who waits: which events
+The states are those of `hubex trace`. This module adds what a waiting sender needs: which events
 are about the body that it sent, and whether an answer is still to come.
 """
 

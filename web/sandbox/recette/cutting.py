@@ -34,7 +34,7 @@ class Cutter(Protocol):
     """
 
     def hold(self, client: Client, vhost: str) -> bool:
-        """Keep the software's publishes from the broker, and return whether it is connected.
+        """Block the software's publishes as an alarm would, and return whether it is connected.
 
         The hold ends with a cut, with `release`, or after two minutes.
         """
@@ -88,16 +88,16 @@ class Cutting:
 
     async def _play(self, run: Run) -> None:
         """Play a run's step. If the hub fails, the run ends unfinished: nobody else is to blame."""
-        give_up = partial(self._runner.give_up, run)
+        close = partial(self._runner.close_unfinished, run)
         try:
-            with surviving(give_up), suppress(_Overtaken):
+            with surviving(close), suppress(_Overtaken):
                 if run.case.steps[run.at].type == "send":
                     self._note_cut(run, await self._once_connected(run, self._cutter.cut))
                 else:
                     await self._send_across_a_cut(run)
         except (ClientError, SettingsError) as error:
             complain_on_stderr(f"no cut for {run.client}: {error}")
-            give_up(type(error).__name__)
+            close(type(error).__name__)
 
     async def _send_across_a_cut(self, run: Run) -> None:
         self._change(run, _forget_cases)

@@ -162,7 +162,7 @@ class Runner:
             self.why_away if _has_waited(run) else ""
         )
 
-    def give_up(self, run: Run, error_name: str) -> None:
+    def close_unfinished(self, run: Run, error_name: str) -> None:
         """Close a run as unfinished, because the hub has met an error in its current step."""
         if (stored := self.store.run(run.client, run.id)) is not None:
             texts = (
@@ -195,7 +195,7 @@ class Runner:
 
     def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
         """Return a context manager that closes this run as unfinished on an unexpected error."""
-        return surviving(partial(self.give_up, run))
+        return surviving(partial(self.close_unfinished, run))
 
     def _wake(self) -> None:
         self.more.set()

@@ -27,4 +27,4 @@ def test_a_client_that_leaves_the_directory_during_its_hold_is_released() -> Non
     asyncio.run(play())
     cutter.release.assert_called_once_with(client, run.vhost)
     cutter.cut_while_answering.assert_not_called()
-    runner.give_up.assert_called_once_with(run, "ClientError")
+    runner.close_unfinished.assert_called_once_with(run, "ClientError")
