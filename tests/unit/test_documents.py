@@ -36,13 +36,24 @@ def links_in(page: Path) -> Iterator[str]:
                 yield unquote(link)
 
 
+def anchor_of(title: str) -> str:
+    return re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+
+
 @cache
 def anchors_in(page: Path) -> set[str]:
     return {
-        re.sub(r"[^\w -]", "", title.content.lower()).replace(" ", "-")
+        anchor_of(title.content)
         for opening, title in pairwise(parse(page))
         if opening.type == "heading_open"
     }
+
+
+def sections_of(page: Path) -> Iterator[tuple[str, str]]:
+    """Yield the title and the text of each section of the second level."""
+    for section in page.read_text("utf-8").split("\n## ")[1:]:
+        title, _, text = section.partition("\n")
+        yield title, text
 
 
 def target_of(page: Path, link: str) -> Path:
@@ -86,6 +97,22 @@ def test_no_page_has_markup_that_only_sphinx_shows() -> None:
 def test_each_link_leads_to_a_file_and_a_heading_that_exist() -> None:
     for page in PAGES:
         assert [link for link in links_in(page) if not is_alive(page, link)] == [], page
+
+
+def test_each_break_is_one_line_that_links_to_an_upgrade_step_and_each_step_has_a_break() -> None:
+    steps = {"an-older-site"}
+    for title, text in sections_of(DOCS / "how-to/upgrade.md"):
+        if title in ("Before the upgrade", "After the upgrade"):
+            steps.update(map(anchor_of, re.findall(r"(?m)^### (.+)", text)))
+
+    linked = set()
+    for _, release in sections_of(ROOT / "CHANGELOG.md"):
+        breaks = release.partition("### Breaks\n")[2].partition("\n#")[0]
+        for line in breaks.strip().splitlines():
+            anchors = re.findall(r"\]\(docs/how-to/upgrade\.md#([\w-]+)\)", line)
+            assert line.startswith("- ") and anchors, line
+            linked.update(anchors)
+    assert linked == steps
 
 
 def test_each_page_is_listed_in_the_index_or_in_a_group_of_guides() -> None:
