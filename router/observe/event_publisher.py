@@ -11,7 +11,7 @@ The routing key of a batch is `<stream>:<number>:<complete>:<sent>`:
   is not known, and negative if the worker has stopped.
 - `sent` is when the batch was sent. Both times are milliseconds of the worker's monotonic clock.
 
-From its two headers, the watch dates the outages of the hub (docs/delivery/watch.md#the-history).
+From its two headers, the watch dates the outages of the hub (docs/delivery/history.md).
 """
 
 import asyncio

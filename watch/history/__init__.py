@@ -1,4 +1,4 @@
-"""The history: the hub's counts for each day of the last 400 (docs/delivery/watch.md#the-history).
+"""The history: the hub's counts for each day of the last 400 (docs/delivery/history.md).
 
 `counting` turns events into the figures of a `days.Day`, and into those of the last 24 hours
 (`daily`). `coverage` knows for which periods they are complete, and `outage_log` when a room was

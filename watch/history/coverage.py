@@ -1,6 +1,6 @@
 """Knows which batches of events the history has counted, and what that says of each period. No I/O.
 
-No single wall clock is believed (docs/delivery/watch.md#wrong-clocks). A worker's first batch is
+No single wall clock is believed (docs/delivery/history.md#wrong-clocks). A worker's first batch is
 dated by the worker's clock if the watch's allows that date, and its later ones by its monotonic
 clock. The periods wait here, and `settle` gives them to their days only when they have surely
 passed. Until then they can be taken back: at once if a worker's clock steps soon after it was

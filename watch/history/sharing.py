@@ -1,4 +1,4 @@
-"""Keeps a watch's closed days and the broker's copy equal (docs/delivery/watch.md#the-history).
+"""Keeps a watch's closed days and the broker's copy equal (docs/delivery/history.md#copies).
 
 Each side gets the days that the other has and it lacks, so the history outlives the loss of either.
 A day from the broker is taken only after this watch has read all events that it may include.

@@ -1,7 +1,7 @@
 """A time that has surely passed, although the wall clock may be wrong for up to an hour. No I/O.
 
 Whatever the watch deletes for its age, it deletes by this time
-(docs/delivery/watch.md#wrong-clocks).
+(docs/delivery/history.md#wrong-clocks).
 """
 
 from typing import Final

@@ -2,7 +2,7 @@
 
 A pack has two dates: when the watch stored it, and when the routers say that its events happened.
 A clock is taken to be wrong for less than an hour. In doubt, events are kept longer, and the watch
-claims a shorter period (docs/how-to/find-a-message.md#wrong-clocks). All times are epoch seconds.
+claims a shorter period (docs/delivery/history.md#wrong-clocks). All times are epoch seconds.
 """
 
 from collections.abc import Iterable
