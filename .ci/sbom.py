@@ -26,7 +26,7 @@ from packageurl import PackageURL
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from router.settings.packs import pack_digest
+from router.settings.pack_cache import pack_digest
 
 ROOT: Final = Path(__file__).parents[1]
 SCHEMA: Final = SchemaVersion.V1_6

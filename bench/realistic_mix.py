@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from bench.reports.benchmark_result import ROUTER, Options
+from bench.reports.benchmark_result import ROUTER, RunOptions
 
 PERCENT_BY_SAMPLE: Final = {
     "rs-eda": 15,  # cases
@@ -23,7 +23,7 @@ OLDER_VERSION_SHARE: Final = 0.1
 """The share of the senders whose messages are converted from v3 to v2."""
 
 
-def with_realistic_mix(options: Options) -> Options:
+def with_realistic_mix(options: RunOptions) -> RunOptions:
     """Return the options with the realistic mix of messages, and the router as only forwarder.
 
     The mix needs conversions, which only the router makes. The options also turn TLS on, so the

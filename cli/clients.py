@@ -21,7 +21,7 @@ from admin.national.importing import import_files
 from admin.topology.apply import change
 from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
-from admin.topology.command import Options
+from admin.topology.command import ChangeOptions
 from admin.topology.file import first_content, follow
 from bench.running_hub.clients import BENCH_LOGIN, bench_ids, with_bench_clients
 from cli.app import add_group
@@ -35,7 +35,7 @@ from router.broker.management import ManagementError, management_of
 from router.core.directory.clients import Format, Naming
 from router.core.directory.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
-from router.settings.packs import Packs, pack_of
+from router.settings.pack_cache import PackCache, pack_of
 from router.tls.contexts import PkiError
 from watch.asking import EventsError
 from watch.history.api import HistoryClient
@@ -163,7 +163,7 @@ def add(
             "logins": wanted.logins,
         }
         done = change(
-            settings, management_of(settings), changed, Options("clients add", facts), say
+            settings, management_of(settings), changed, ChangeOptions("clients add", facts), say
         )
         follow(settings, done, [id], tell)
         if any(each.id == id and each.blocked for each in done.version.content.clients):
@@ -174,7 +174,7 @@ def add(
                 "its certificates of that time work until they are revoked"
             )
         if kit is not None:
-            write_kit(settings, done.version, Packs(settings.packs.folder), id, kit)
+            write_kit(settings, done.version, PackCache(settings.packs.folder), id, kit)
             return
         directories = [
             each for each in done.version.directories(settings.hub.id).values() if id in each.by_id
@@ -204,7 +204,7 @@ def _add_bench_clients(
             return with_bench_clients(content, count, vhosts, logins, settings.hub.id)
 
         facts: dict[str, AuditFact] = {"bench": str(count), "vhosts": vhosts, "logins": logins}
-        options = Options("clients add", facts, progress=bar)
+        options = ChangeOptions("clients add", facts, progress=bar)
         done = change(settings, management_of(settings), changed, options, say)
         follow(settings, done, bench_ids(done.version.content), tell)
     say(f"`hubex bench run --hub` can use {count} clients, with the certificate of {logins[0]}.")
@@ -278,7 +278,7 @@ def remove(
 
         facts: dict[str, AuditFact] = {"client": leaving}
         api = management_of(settings)
-        options = Options("clients remove", facts, force or bench, progress=bar)
+        options = ChangeOptions("clients remove", facts, force or bench, progress=bar)
         done = change(settings, api, changed, options, say)
         follow(settings, done, leaving, tell)
         if done.kept:

@@ -9,7 +9,7 @@ import orjson
 import typer
 from msgspec import Struct
 
-from cli.parts.batch import Report, run_batch
+from cli.parts.batch import FileReport, run_batch
 from cli.parts.fail import fail
 from cli.parts.files import (
     STANDARD_INPUT,
@@ -105,18 +105,18 @@ def convert(
         outcome.results = _results(outcome, body, judging, wanted, fleets, limit_bytes)
         return outcome
 
-    def finish(outcome: _Outcome) -> Report:
+    def finish(outcome: _Outcome) -> FileReport:
         # A worker does not know the vehicles of the files before its own.
         if fleets.get(outcome.case) is not outcome.fleet_before:
             outcome = work(outcome.file)
         if outcome.fleet_after is not None:
             fleets[outcome.case] = outcome.fleet_after
         if not outcome.results:
-            return Report(2 if outcome.is_unreadable else 1, outcome.lines)
+            return FileReport(2 if outcome.is_unreadable else 1, outcome.lines)
         if folder is None:
-            return Report(0, outcome.lines, b"\n".join(result for _, result in outcome.results))
+            return FileReport(0, outcome.lines, b"\n".join(result for _, result in outcome.results))
         failure = folder.write(outcome.file, outcome.results)
-        return Report(2, [*outcome.lines, failure]) if failure else Report(0, outcome.lines)
+        return FileReport(2, [*outcome.lines, failure]) if failure else FileReport(0, outcome.lines)
 
     raise typer.Exit(run_batch(files, work, finish, effort=3 if wanted.conversion else 1))
 

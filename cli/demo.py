@@ -243,11 +243,11 @@ def _play(hub: DemoHub) -> list[Handled]:
 def _show_on_pages(config: Config, played: list[Handled]) -> None:
     """Pass to the web pages the bodies that the demo's clients have sent and received."""
     from web.sandbox.messages.contents import message_of  # only a demo that stays up needs them
-    from web.sandbox.messages.history import History
+    from web.sandbox.messages.store import MessageStore
 
-    with closing(History(config.ihm.file)) as history:
+    with closing(MessageStore(config.ihm.file)) as message_store:
         for each in played:
-            history.keep_body(
+            message_store.keep_body(
                 message_of(each.body, each.pack, each.vhost, each.publisher),
                 each.client_id,
                 each.body,

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from admin.report import tables, text
 from admin.report.asking import KEYS, counts_report, errors_report, keys_of, query_of
-from admin.report.figures import COUNTS, Report, ServiceReport, TrialReport
+from admin.report.figures import COUNTS, BaseReport, ServiceReport, TrialReport
 from admin.report.period import ReportError, period_of
 from admin.report.service import service_report
 from admin.report.trial import TRIAL_TABLES, trial_report
@@ -20,7 +20,7 @@ from watch.asking import EventsError
 from watch.history.api import HistoryClient
 
 
-class Kind(StrEnum):
+class ReportKind(StrEnum):
     SERVICE = "service"
     ERRORS = "errors"
 
@@ -31,13 +31,13 @@ def register(app: typer.Typer) -> None:
 
 def report(
     kind: Annotated[
-        Kind,
+        ReportKind,
         typer.Argument(
             metavar="[errors]",
             show_default=False,
             help="With `errors`: list each client's errors, the most frequent first.",
         ),
-    ] = Kind.SERVICE,
+    ] = ReportKind.SERVICE,
     month: Annotated[
         str | None, typer.Option(metavar="YYYY-MM", help="The period is this month.")
     ] = None,
@@ -88,28 +88,28 @@ def report(
     """
     if json and csv:
         fail("give either --json or --csv")
-    if by and kind is Kind.ERRORS:
+    if by and kind is ReportKind.ERRORS:
         fail("`errors` takes no --by: its rows are by client, model, code, field and rule")
-    if trial and kind is not Kind.ERRORS:
+    if trial and kind is not ReportKind.ERRORS:
         fail("--trial goes with `errors`: hubex report errors --trial")
     if table_name is not None:
         known = TRIAL_TABLES if trial else tables.SERVICE_TABLES
         if table_name not in known:
             fail(f"--table {table_name!r}: choose among {', '.join(known)}")
-        if json or by or (kind is Kind.ERRORS and not trial):
+        if json or by or (kind is ReportKind.ERRORS and not trial):
             fail("--table takes no --json, --by or `errors`")
     if vendor and len(vendor) > 1:
         fail("give one --vendor, or compare them all with --by vendor")
     if "" in (month, since, until):
         fail("--month, --since or --until is empty: give it a value, or leave it out")
     now = datetime.now(UTC)
-    made: Report
+    made: BaseReport
     with failing(EventsError, ReportError):
         period = period_of(month or "", since or "", until or "", now)
         keys = keys_of(by) if by else ()
         watch = HistoryClient(settings_of(config).watch)
         query = query_of(watch, period, client or (), vendor[0] if vendor else None)
-        if kind is Kind.ERRORS:
+        if kind is ReportKind.ERRORS:
             from clientlib.language import locale_language  # it imports all validators
 
             language = locale_language()

@@ -16,7 +16,7 @@ from clientlib.display import printable
 from clientlib.language import locale_language
 from clientlib.message_file import MessageFile
 from router.directory.rules import rules_of_all_vhosts
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from validators import Fault, sentence
 
 
@@ -61,7 +61,7 @@ def route(
             raise typer.Exit(1)
         message = None if body is None else MessageFile(body, model)
         version = asyncio.run(directory_in_force(settings))
-        all_rules = rules_of_all_vhosts(settings, version, Packs(settings.packs.folder))
+        all_rules = rules_of_all_vhosts(settings, version, PackCache(settings.packs.folder))
         passes = []
         for rules in all_rules.values():
             client = publisher_of(rules, sender)

@@ -27,8 +27,8 @@ from router.core.directory.vhosts import PACK_NAME
 from router.core.message.report import report_faults
 from router.observe.audit import Audit
 from router.settings.config import Config
+from router.settings.pack_cache import load_checked_pack
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
-from router.settings.packs import load_checked_pack
 from router.settings.saved_text import Unreadable, decode
 from validators import Pack, PackError, load_pack, sentence
 from validators.code_maps import CODE_MAPS, CodeMaps, ParsedCodeMap, find_unlisted_targets, read_csv

@@ -20,7 +20,7 @@ from clientlib.reconnect import Retries
 from clientlib.send import Sent, Unsendable, send
 from router.names import KINDS
 from router.settings.config import Config
-from router.settings.packs import pack_of
+from router.settings.pack_cache import pack_of
 from validators import Fault, Pack
 from watch.api import EventsError
 

@@ -11,7 +11,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from router.directory.file import listed_content
 from validators import PackError
-from web.sandbox.specs.site import Site
+from web.sandbox.specs.site import SpecsSite
 
 
 def register(app: typer.Typer) -> None:
@@ -28,7 +28,7 @@ def build(
     """
     with failing(PackError):
         settings = settings_of(config, required=False)
-        site = Site(settings, listed_content(settings).vhosts)
+        site = SpecsSite(settings, listed_content(settings).vhosts)
         if folder.exists() and any(folder.iterdir()):
             fail(f"{folder}: is not empty: name a new or empty folder")
         names = list(site.names)

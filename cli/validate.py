@@ -7,7 +7,7 @@ from typing import Annotated, Any, Final, Literal
 import orjson
 import typer
 
-from cli.parts.batch import Report, run_batch
+from cli.parts.batch import FileReport, run_batch
 from cli.parts.files import (
     Files,
     Language,
@@ -69,12 +69,12 @@ def validate(
     write = _json if output == "json" else _text
     encoding = sys.stdout.encoding if sys.stdout and output == "text" else "utf-8"
 
-    def check(file: str) -> Report:
+    def check(file: str) -> FileReport:
         try:
             body = read_file(file, limit_bytes)
         except OSError as error:
             text = write(file, None, [], lang)
-            return Report(2, [failure_line(file, error)], text.encode(encoding, "replace"))
+            return FileReport(2, [failure_line(file, error)], text.encode(encoding, "replace"))
         document = (
             refused_unread(body) if isinstance(body, Fault) else judge(judging, body, rootless)
         )
@@ -82,7 +82,7 @@ def validate(
             document, judging, time.time(), lang, is_rootless=rootless is not None
         )
         text = write(file, document, contradictions, lang)
-        return Report(1 if document.faults else 0, (), text.encode(encoding, "replace"))
+        return FileReport(1 if document.faults else 0, (), text.encode(encoding, "replace"))
 
     raise typer.Exit(run_batch(files, check, lambda report: report))
 

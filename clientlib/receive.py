@@ -32,7 +32,7 @@ from clientlib.send import publish
 from router import names
 from router.core.directory.clients import Client
 from router.settings.config import Config
-from router.settings.packs import pack_of
+from router.settings.pack_cache import pack_of
 from validators import Pack
 
 GHOST_HEARTBEATS: Final = 4.0

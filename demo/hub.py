@@ -41,7 +41,7 @@ from router.core.directory.vhosts import PartnerLink, Vhost
 from router.directory.file import read_directory, read_directory_file, write_directory
 from router.names import DEFAULT_HUB_ID
 from router.settings.config import Config, load_config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.strict import SettingsError
 
 ADDRESS: Final = "127.0.0.1"
@@ -99,7 +99,7 @@ class DemoHub:
         self.message_path = self.folder / MESSAGE
         self.config: Config
         self.cluster: LocalCluster
-        self.packs: Packs
+        self.packs: PackCache
         self._root = root
         self._tls = tls
         self._site = site
@@ -178,7 +178,7 @@ class DemoHub:
         if self.cluster.certificates:
             for login in (login for client in clients for login in client.users):
                 self.cluster.certificates.client(login)
-        self.packs = Packs(self.config.packs.folder)
+        self.packs = PackCache(self.config.packs.folder)
 
     def _wait_for_broker(self) -> None:
         # The topology needs the packs, and loading them costs no time while the broker boots.

@@ -26,7 +26,7 @@ from demo.play import SAMU, SDIS, ConnectedClient, joined
 from router import names
 from router.core.directory.clients import Client, Format
 from router.settings.config import Config
-from router.settings.packs import pack_of
+from router.settings.pack_cache import pack_of
 
 LATE_SECONDS: Final = 20.0
 """How long to wait for a message to cross the link.

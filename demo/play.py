@@ -36,7 +36,7 @@ from router import names
 from router.core.directory.clients import Client
 from router.observe.events import MessageEvent
 from router.settings.config import Config
-from router.settings.packs import pack_of
+from router.settings.pack_cache import pack_of
 from router.tasks import TaskScope
 
 SDIS: Final = "fr.fire.nexsis.sdis-50"

@@ -29,7 +29,7 @@ from demo.play import ConnectedClient, joined
 from demo.script import ControlRoom, Scene, Script
 from router.core.directory.clients import Format
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from validators import Pack
 
 LATE_SECONDS: Final = 30.0
@@ -102,7 +102,7 @@ async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[H
         )
     )
     directories = (await directory_in_force(config)).directories(config.hub.id)
-    packs = Packs(config.packs.folder)
+    packs = PackCache(config.packs.folder)
     async with AsyncExitStack() as stack:
         cast = {}
         handled = list[Handled]()

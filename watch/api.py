@@ -105,7 +105,7 @@ class Coverage(Struct, frozen=True):
     gaps: list[Gap] = []
 
 
-class Unread(Struct, frozen=True):
+class UnreadEvents(Struct, frozen=True):
     """What a search has left: all before the place `before`, or up to the epoch time `until`."""
 
     before: int
@@ -129,7 +129,7 @@ class Events(Struct, frozen=True):
     numbering: int = 0
     coverage: Coverage | None = None
     """What a search could find. An answer to `after` has none."""
-    unread: Unread | None = None
+    unread: UnreadEvents | None = None
     """Set if a search has stopped early."""
     now: float | None = None
     """The watch's clock, from which a search has counted `since` and `until`."""
@@ -214,7 +214,7 @@ class ClientStatus(Struct, frozen=True):
         )
 
 
-class Summary(Struct, frozen=True):
+class WatchSummary(Struct, frozen=True):
     """The response of `/summary`: the statistics of the last day, and each client's status now.
 
     `verdicts` holds the client statuses, the most urgent first. A client has one status, or one for
@@ -278,9 +278,9 @@ class WatchClient(WatchHttp):
             f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait
         )
 
-    def summary(self) -> Summary:
+    def summary(self) -> WatchSummary:
         """Return the statistics of the last day, and the status of each client."""
-        return self._get("summary", Summary)
+        return self._get("summary", WatchSummary)
 
 
 def _full_requests(ids: list[str]) -> Iterator[list[str]]:

@@ -33,15 +33,15 @@ from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.tasks import RestartedParts, TaskScope
 from web.operators import operations, report
-from web.operators.counters import Counters
+from web.operators.counters import SharedCounters
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
 from web.sandbox.api import routes as client_api
 from web.sandbox.connection.mailboxes import Mailboxes
 from web.sandbox.connection.players import Players
 from web.sandbox.messages.following import Following
-from web.sandbox.messages.history import History
 from web.sandbox.messages.sent_copies import SentCopies
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.recette import api as recette_api
 from web.sandbox.recette.ack_check import AckCheck
 from web.sandbox.recette.cutting import Cutter, Cutting
@@ -50,7 +50,7 @@ from web.sandbox.recette.store import RunStore
 from web.sandbox.robot import api as robot_api
 from web.sandbox.robot.partner import Robots
 from web.sandbox.specs import serving
-from web.sandbox.specs.site import Site
+from web.sandbox.specs.site import SpecsSite
 from web.sandbox.state import Sandbox
 from web.shared import error_answers
 from web.shared.access import Access
@@ -142,17 +142,19 @@ def application(config: Config, cutter: Cutter | None = None) -> Starlette:
     database file are unusable.
     """
     access = Access(config.ihm.file, partial(signing_key, config))
-    history = History(config.ihm.file)
+    message_store = MessageStore(config.ihm.file)
     parts = RestartedParts(log_failure)
     parties = Parties(config, parts)
     public = Public(parties)
     players = Players(config.ihm.file)
-    following = Following(parties, history, access)
-    mailboxes = Mailboxes(parties, history, players, parts)
-    robots = Robots(parties, history, parts)
-    recette = Runner(RunStore(config.ihm.file), parties, robots, history)
+    following = Following(parties, message_store, access)
+    mailboxes = Mailboxes(parties, message_store, players, parts)
+    robots = Robots(parties, message_store, parts)
+    recette = Runner(RunStore(config.ihm.file), parties, robots, message_store)
     ack_check = AckCheck(recette, parties)
-    parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
+    parties.before_use = partial(
+        _forget_former_holders, config, access, message_store, recette.store
+    )
     folders = pack_folders(config.packs.folder)
     packs_by_name = {name: parties.pack_files.load(name)[1] for name in folders}
 
@@ -162,10 +164,10 @@ def application(config: Config, cutter: Cutter | None = None) -> Starlette:
             "events": following.run,
             "acceptance runs": recette.run,
             "acknowledgement checks": ack_check.run,
-            "history trimming": partial(_trim_often, history),
+            "history trimming": partial(_trim_often, message_store),
         }
         if config.ihm.vhosts:
-            jobs["sent copies"] = SentCopies(parties, history).run
+            jobs["sent copies"] = SentCopies(parties, message_store).run
         if config.ihm.robots:
             jobs["robots"] = robots.run
         if cutter is not None:
@@ -183,7 +185,7 @@ def application(config: Config, cutter: Cutter | None = None) -> Starlette:
             await parties.close()
             players.close()
             recette.store.close()
-            history.close()
+            message_store.close()
             access.close()
 
     app = Starlette(
@@ -220,18 +222,18 @@ def application(config: Config, cutter: Cutter | None = None) -> Starlette:
     # Each folder's handlers find their own state here, so no folder imports another audience.
     app.state.hub = Hub(parties, access)
     app.state.overview = Overview(config, monitor_of(config))
-    app.state.counters = Counters(config)
-    app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, packs_by_name)
+    app.state.counters = SharedCounters(config)
+    app.state.sandbox = Sandbox(parties, message_store, mailboxes, robots, following, packs_by_name)
     app.state.robots = robots
     app.state.recette = recette
     app.state.ack_check = ack_check
     app.state.can_cut = cutter is not None
-    app.state.specifications = Site(config, parties.vhosts)
+    app.state.specifications = SpecsSite(config, parties.vhosts)
     return app
 
 
 def _forget_former_holders(
-    config: Config, access: Access, history: History, store: RunStore, version: Version
+    config: Config, access: Access, message_store: MessageStore, store: RunStore, version: Version
 ) -> None:
     """Delete the stored data that a new version of the directory makes private.
 
@@ -251,14 +253,14 @@ def _forget_former_holders(
         for each in version.content.clients
         if not (each.test and any(map(each.is_on, config.ihm.vhosts)))
     )
-    history.forget_contents(ended | dict.fromkeys(outside, float("inf")))
+    message_store.forget_contents(ended | dict.fromkeys(outside, float("inf")))
 
 
-async def _trim_often(history: History) -> None:
-    """Delete old messages from the history every minute, until cancelled."""
+async def _trim_often(message_store: MessageStore) -> None:
+    """Delete old messages from the message store every minute, until cancelled."""
     while True:
         try:
-            history.trim(time.time())
+            message_store.trim(time.time())
         except sqlite3.Error:
             pass  # busy, or a full disk: a guest who sends a message will see the error
         await asyncio.sleep(TRIM_SECONDS)

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import change
-from admin.topology.command import Options, Say
+from admin.topology.command import ChangeOptions, Say
 from admin.topology.departures import Membership, count_messages, may_have_delayed
 from admin.topology.file import first_content, follow
 from router import names
@@ -81,7 +81,7 @@ def move(
         "from": away_from,
         "unread": force,
     }
-    done = change(config, api, edit, Options("clients move", facts), say)
+    done = change(config, api, edit, ChangeOptions("clients move", facts), say)
     follow(config, done, [client_id], say)
     client = next(each for each in done.version.content.clients if each.id == client_id)
     with DirectoryWriter(config, say, alone=False) as broker:

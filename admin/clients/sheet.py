@@ -23,14 +23,14 @@ _KINDS = {
 }
 
 
-class Sample(Struct, frozen=True):
+class SampleMessage(Struct, frozen=True):
     """A valid message with which a client can test its connection. It is marked as an exercise."""
 
     kind: str
     body: bytes
 
 
-def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) -> str:
+def sheet(config: Config, vhost: str, client: Client, sample_of: SampleMessage | None) -> str:
     """Format what a vendor needs to connect to one vhost: address, names, limits and a sample."""
     broker = config.broker
     delivery = config.delivery
@@ -105,7 +105,7 @@ def sheet_with_sample(
 
 def sample_for(
     client: Client, recipient: str, pack: Pack, unique: str, now: datetime
-) -> Sample | None:
+) -> SampleMessage | None:
     """Build a sample message in the client's format that the model pack accepts.
 
     The sample is a case, or else an acknowledgement; None if the pack refuses both. `now` must have
@@ -120,7 +120,7 @@ def sample_for(
     _, answer = acknowledgement(summary(answered), client.id, unique, now, step="")
     for kind, body in ((names.MESSAGE, case), (names.ACK, answer)):
         if not pack.check_message(body):
-            return Sample(
+            return SampleMessage(
                 kind, body if client.wire_format is Format.JSON else pack.xml.write_message(body)
             )
     return None

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import orjson
 
-from admin.models.fields import Field, Models
+from admin.models.fields import ModelField, Models
 from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_id, new_message
 from examples import MESSAGES
 from validators.limits import admit
@@ -26,7 +26,7 @@ _FREE: Final = {"note": "contenu libre"}
 def example(models: Models, root: str) -> Any:
     """Return an example body for the model with this root element."""
     fields = models.by_name[models.entries[root].model]
-    inside: dict[str, list[Field]] = {}
+    inside: dict[str, list[ModelField]] = {}
     for field in fields.values():
         if field.path:
             inside.setdefault(".".join(field.path[:-1]), []).append(field)
@@ -41,7 +41,7 @@ def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)
 
 
-def text_for(field: Field) -> str:
+def text_for(field: ModelField) -> str:
     """Return a text that is valid for the field, or "" if no candidate text is valid."""
     if field.is_date:
         return DATE_TIME
@@ -55,7 +55,7 @@ def text_for(field: Field) -> str:
     return next(fitting, "")
 
 
-def _texts(field: Field) -> Iterator[str]:
+def _texts(field: ModelField) -> Iterator[str]:
     """Yield candidate texts for a field, the most realistic first."""
     if field.is_day:
         moment = datetime.fromisoformat(DATE_TIME)
@@ -86,7 +86,7 @@ def _age() -> str:
     return f"P{now.year - born.year - is_before_birthday}Y"
 
 
-def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
+def _group(path: str, inside: dict[str, list[ModelField]], models: Models) -> dict[str, Any]:
     example_object: dict[str, Any] = {} if path in inside else dict(_FREE)
     for field in inside.get(path, ()):
         value = (
@@ -108,7 +108,7 @@ def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[st
     return example_object
 
 
-def value_for(field: Field, models: Models) -> Any:
+def value_for(field: ModelField, models: Models) -> Any:
     """Return a valid value for a field that is not a group."""
     if field.kind == "text":
         listed = (
@@ -124,7 +124,7 @@ def value_for(field: Field, models: Models) -> Any:
     return _within(int(number) if field.kind == "integer" else number, field)
 
 
-def _within(wanted: float, field: Field) -> float:
+def _within(wanted: float, field: ModelField) -> float:
     """Return `wanted` if the field's limits allow it, or else a number at or near those limits.
 
     If the limits allow none of the numbers tried, `wanted` is returned all the same.
@@ -134,7 +134,7 @@ def _within(wanted: float, field: Field) -> float:
     return next((number for number in near if admit(field.limits, number)), wanted)
 
 
-def _story_values_of(field: Field) -> tuple[Any, ...]:
+def _story_values_of(field: ModelField) -> tuple[Any, ...]:
     is_patient_id_of_v1 = field.path[-1:] == ("idPat",)
     return _story_values().get(("patientId",) if is_patient_id_of_v1 else field.path[-2:], ())
 

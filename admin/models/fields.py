@@ -20,7 +20,7 @@ from validators.schema import DEFINITION, NOMENCLATURE, NOTE
 KINDS: Final = {"string": "text", "object": "group"}
 
 
-class Field(Struct, frozen=True):
+class ModelField(Struct, frozen=True):
     """One field of a message model.
 
     - `path` leads to the field from the model's root, without list indexes.
@@ -90,7 +90,7 @@ class Models:
         return {entry.root: entry for entry in entries}
 
     @cached_property
-    def by_name(self) -> dict[str, dict[str, Field]]:
+    def by_name(self) -> dict[str, dict[str, ModelField]]:
         """The fields of each model in schema order, by model name and then by dotted path."""
         return {
             entry.model: {field.name: field for field in self._fields(entry.file)}
@@ -106,14 +106,14 @@ class Models:
             code["code"]: code.get("label", "") for code in orjson.loads(path.read_bytes())["codes"]
         }
 
-    def _fields(self, file: str) -> Iterator[Field]:
+    def _fields(self, file: str) -> Iterator[ModelField]:
         schema = orjson.loads((self.folder / file).read_bytes())
         yield self._field((), {**schema, "title": schema.get("title", "")}, schema, True)
         yield from self._inner((), schema, schema, frozenset())
 
     def _inner(
         self, path: tuple[str, ...], node: Any, schema: Any, seen: frozenset[str]
-    ) -> Iterator[Field]:
+    ) -> Iterator[ModelField]:
         required = node.get("required", ())
         for name, raw in node.get("properties", {}).items():
             inner = self._resolved(raw, schema)
@@ -124,13 +124,15 @@ class Models:
             if item["type"] == "object" and not classes & seen:
                 yield from self._inner((*path, name), item, schema, seen | classes)
 
-    def _field(self, path: tuple[str, ...], node: Any, schema: Any, is_required: bool) -> Field:
+    def _field(
+        self, path: tuple[str, ...], node: Any, schema: Any, is_required: bool
+    ) -> ModelField:
         is_list = node["type"] == "array"
         item = self._resolved(node["items"], schema) if is_list else node
         codes = item.get("enum")
         title = node.get("title") or item.get("title") or (path[-1] if path else "")
         own_note = node.get(NOTE) or item.get(NOTE)
-        return Field(
+        return ModelField(
             path=path,
             french=title,
             english=node.get("description") or item.get("description") or title,

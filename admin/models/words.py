@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from admin.models.fields import Field
+from admin.models.fields import ModelField
 from validators import Lang
 from validators.limits import LENGTHS
 from validators.model import Array, Node, Number, Object, Text
@@ -20,7 +20,7 @@ KINDS: Final[Mapping[str, tuple[str, str]]] = {
 _SIGNS: Final = {">=": "≥", "<=": "≤"}
 
 
-def shape_of(field: Field) -> str:
+def shape_of(field: ModelField) -> str:
     """Return a field's type as `KINDS` names it, followed by `[]` for a list."""
     kind = field.kind
     if field.is_date:
@@ -48,7 +48,7 @@ def shape_of_node(node: Node) -> str:
     return "boolean"
 
 
-def limits(field: Field, lang: Lang) -> str:
+def limits(field: ModelField, lang: Lang) -> str:
     """Describe a field's limits: "≥ 0, < 100" or "length ≥ 1"; "" if it has none."""
     text = ", ".join(
         f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import Any, Final
 
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.published import SHORT_NAMES
 from router.core.directory.clients import EMAIL_MAX_CHARACTERS, EMAIL_PATTERN, PHONE_PATTERN
 from router.names import HEALTH_PREFIX
@@ -181,7 +181,9 @@ def absent(key: str) -> object:
     return _READERS.get(key, _versions)(None)
 
 
-def read_entry(entry: Mapping[Any, object], file: str, place: str, findings: Findings) -> Facts:
+def read_entry(
+    entry: Mapping[Any, object], file: str, place: str, findings: ImportFindings
+) -> Facts:
     """Parse a client's entry. An invalid value is added to `findings` as an error and skipped."""
     facts: Facts = {}
     for written, value in entry.items():

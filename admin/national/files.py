@@ -22,7 +22,7 @@ from admin.national.entries import (
     use_cases,
     versions_key,
 )
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.published import GENERATION_NAMES, PERIMETERS
 from admin.national.syntax import parse_yaml
 from router.settings.saved_text import Unreadable
@@ -46,7 +46,7 @@ _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "
 class NationalFiles:
     """The combined data of all files of one import. A contradiction between files is an error."""
 
-    def __init__(self, findings: Findings) -> None:
+    def __init__(self, findings: ImportFindings) -> None:
         self._findings = findings
         self._said: dict[str, Facts] = {}
         self._left_out: dict[str, Facts] = {}

@@ -37,7 +37,7 @@ def _listed(names: Sequence[str], in_full: bool) -> str:
     return f"{', '.join(names[:_NAMES_SHOWN])} and {len(names) - _NAMES_SHOWN} more"
 
 
-class Findings:
+class ImportFindings:
     """Everything that an import reports. If `faults` has any error, the import writes nothing."""
 
     def __init__(self) -> None:

@@ -11,7 +11,7 @@ from msgspec.structs import fields, replace
 from admin.directory.faults import directory_faults
 from admin.national.choices import Choices
 from admin.national.files import NationalFiles
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.merge import merge
 from admin.national.summary import summary
 from admin.topology.faults import needed_bytes
@@ -39,7 +39,7 @@ def import_files(
     The file is written only if the import changes something. Raises NotPossible (with one line for
     each error), DirectoryFileError, AuditError or OSError. The file is not written in those cases.
     """
-    findings = Findings()
+    findings = ImportFindings()
     path = config.directory.file
     national_files = NationalFiles(findings)
     for file in files:
@@ -91,7 +91,7 @@ def _pack_generations(config: Config) -> dict[str, str]:
     return generations
 
 
-def _faults(config: Config, before: Content, after: Content, findings: Findings) -> list[str]:
+def _faults(config: Config, before: Content, after: Content, findings: ImportFindings) -> list[str]:
     faults = findings.faults.texts()
     if faults:
         # Skip the clients whose vhost could not be created: that error is reported already.
@@ -101,7 +101,7 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
     return [*faults, *map(str, new_id_slips(after, before))]
 
 
-def _note_disk(config: Config, content: Content, findings: Findings) -> None:
+def _note_disk(config: Config, content: Content, findings: ImportFindings) -> None:
     """Warn the operator how much disk space the hub's queues need with the added vhosts.
 
     There is no warning if a disk budget is configured and is large enough.
@@ -159,7 +159,7 @@ def _report(
     before: Content,
     after: Content,
     changes: dict[str, list[str]],
-    findings: Findings,
+    findings: ImportFindings,
 ) -> Iterator[str]:
     new = [head for head in changes if head.startswith("+ ") and not head.startswith("+ vhost ")]
     counted = {*new} if len(new) > SCREEN_LINES else set()

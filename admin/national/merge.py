@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from admin.national.choices import Choices
 from admin.national.entries import Facts
 from admin.national.files import PARTNERS_KEY, NationalFiles, versions_of
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.published import (
     ACTIVE_VHOST,
     GENERATION_NAMES,
@@ -41,7 +41,7 @@ def merge(
     national_files: NationalFiles,
     choices: Choices,
     pack_generations: Mapping[str, str],
-    findings: Findings,
+    findings: ImportFindings,
 ) -> Content:
     """Return the directory's content with the data of the imported files merged in.
 
@@ -84,7 +84,7 @@ def nexsis_vhost(clients: Iterable[Client]) -> str:
 
 
 def _explain_packs(
-    clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings
+    clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: ImportFindings
 ) -> None:
     """Warn about clients whose schemas may not match those of NexSIS, the fire services' hub.
 
@@ -121,7 +121,11 @@ class _Clients:
     """The working copy of the directory's clients during a merge."""
 
     def __init__(
-        self, before: Content, national_files: NationalFiles, vhosts: Vhosts, findings: Findings
+        self,
+        before: Content,
+        national_files: NationalFiles,
+        vhosts: Vhosts,
+        findings: ImportFindings,
     ) -> None:
         self._before = {client.id: client for client in before.clients}
         self.by_id = dict(self._before)
@@ -558,7 +562,7 @@ def _with_users(client: Client, users: Iterable[str]) -> Client:
 
 
 def _listings(
-    before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings
+    before: Sequence[Listing], entries: Mapping[str, Facts], findings: ImportFindings
 ) -> tuple[Listing, ...]:
     """Return the entries of the public list of recipients (the "annuaire").
 

@@ -3,13 +3,13 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.merge import nexsis_vhost
 from admin.national.published import GENERATION_NAMES, NEWEST_RELEASE, NEXSIS, SHIPPED_RELEASE
 from router.core.directory.version import Content
 
 
-def summary(content: Content, findings: Findings) -> Iterator[str]:
+def summary(content: Content, findings: ImportFindings) -> Iterator[str]:
     """Yield lines on what the directory now has, what was assumed, and what will differ."""
     sections = {
         "Made": _made(content),
@@ -36,7 +36,7 @@ def _made(content: Content) -> Iterator[str]:
         yield f"Messages for fire services go to NexSIS ({NEXSIS.id}) on {vhost_name}"
 
 
-def _assumed(content: Content, findings: Findings) -> Iterator[str]:
+def _assumed(content: Content, findings: ImportFindings) -> Iterator[str]:
     rules, unapplied, to_check = (
         len(each.texts()) for each in (findings.rules, findings.unapplied, findings.to_check)
     )

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from admin.national.files import COMMON, GENERATIONS_KEY, NationalFiles
-from admin.national.findings import Findings
+from admin.national.findings import ImportFindings
 from admin.national.published import PERIMETERS, VHOST_GENERATIONS, national_perimeter
 from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
@@ -31,7 +31,7 @@ class Vhosts:
         before: Content,
         national_files: NationalFiles,
         pack_generations: Mapping[str, str],
-        findings: Findings,
+        findings: ImportFindings,
     ) -> None:
         self.by_name = {vhost.name: vhost for vhost in before.vhosts}
         self._files = national_files

@@ -15,14 +15,14 @@ from router.cause import RULES_OF_THE_HUB
 from watch.asking import TooLarge
 from watch.history.api import (
     ROWS_MAX,
-    Counts,
+    EpochPeriod,
     ErrorCount,
+    GroupCounts,
     GroupKey,
     HistoryAnswer,
     HistoryClient,
     HistoryQuery,
 )
-from watch.history.api import Period as EpochPeriod
 from watch.history.calendar import PARIS
 
 KEYS: Final[tuple[GroupKey, ...]] = get_args(GroupKey)
@@ -138,7 +138,7 @@ def _error_row(of_each_pack: list[ErrorCount]) -> ErrorRow:
     )
 
 
-def row_of(by: Sequence[str], counts: Counts) -> Row:
+def row_of(by: Sequence[str], counts: GroupCounts) -> Row:
     row: Row = dict(zip(by, counts.key, strict=True))
     for name in COUNTS:
         row[name] = getattr(counts, name)
@@ -148,7 +148,7 @@ def row_of(by: Sequence[str], counts: Counts) -> Row:
 def heading_of(
     query: HistoryQuery, answer: HistoryAnswer
 ) -> tuple[date, date, list[Span], list[Span]]:
-    """Return the fields that every `Report` has."""
+    """Return the fields that every `BaseReport` has."""
     return query.since, query.until, spans_of(answer.missing), spans_of(answer.older_rules)
 
 

@@ -12,7 +12,7 @@ from msgspec import Struct
 from watch.history.api import LostField, Times, TrialCount
 
 COUNTS: Final = ("delivered", "refused", "expired", "rejected", "parked", "duplicates", "replayed")
-"""The counts of a row, which `watch.history.api.Counts` explains."""
+"""The counts of a row, which `watch.history.api.GroupCounts` explains."""
 CERTIFICATE_DAYS: Final = 60
 
 Blame = Literal["sender", "hub", "unknown"]
@@ -41,7 +41,7 @@ class OpenSpan(Struct, frozen=True):
     seconds: int
 
 
-class Report(Struct, frozen=True):
+class BaseReport(Struct, frozen=True):
     """What every report has.
 
     No watch has counted `missing` in full, and `older_rules` were counted by the rules of release 5
@@ -54,7 +54,7 @@ class Report(Struct, frozen=True):
     older_rules: list[Span]
 
 
-class CountsReport(Report, frozen=True):
+class CountsReport(BaseReport, frozen=True):
     """Each row has the keys by which the messages were grouped, and `COUNTS`."""
 
     rows: list[Row]
@@ -81,7 +81,7 @@ class ErrorRow(Struct, frozen=True):
     versions: tuple[str, ...]
 
 
-class ErrorsReport(Report, frozen=True):
+class ErrorsReport(BaseReport, frozen=True):
     """The most frequent error comes first. `left_out` counts rarer ones beyond a limit."""
 
     rows: list[ErrorRow]
@@ -104,7 +104,7 @@ class TrialErrorRow(Struct, frozen=True):
     last_at: datetime
 
 
-class TrialReport(Report, frozen=True):
+class TrialReport(BaseReport, frozen=True):
     """`rows` and `left_out` are as in an `ErrorsReport`. Without a trial, `checked` is empty."""
 
     rows: list[TrialErrorRow]
@@ -140,7 +140,7 @@ class ClientRow(Struct, frozen=True):
     to_acknowledgement: Times
 
 
-class Outage(OpenSpan, frozen=True):
+class OutageRow(OpenSpan, frozen=True):
     client: str
     kind: str
 
@@ -190,7 +190,7 @@ class ServiceReport(CountsReport, frozen=True):
     models: list[Row]
     to_inbox: Times
     to_acknowledgement: Times
-    outages: list[Outage]
+    outages: list[OutageRow]
     outage_totals: list[OutageTotal]
     silent: list[Contact]
     versions: list[VersionRow]

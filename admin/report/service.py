@@ -17,7 +17,7 @@ from admin.report.figures import (
     ClientRow,
     Contact,
     OpenSpan,
-    Outage,
+    OutageRow,
     OutageTotal,
     Row,
     ServiceReport,
@@ -27,7 +27,8 @@ from admin.report.figures import (
 from admin.report.period import Period
 from watch.history.api import (
     ClientHistory,
-    Counts,
+    EpochPeriod,
+    GroupCounts,
     HistoryAnswer,
     HistoryClient,
     HistoryQuery,
@@ -37,7 +38,6 @@ from watch.history.api import (
     Topic,
     VersionUse,
 )
-from watch.history.api import Period as EpochPeriod
 from watch.history.calendar import day_of, end_of, start_of
 
 _TOPICS: Final[tuple[Topic, ...]] = (
@@ -95,7 +95,7 @@ def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> 
     )
 
 
-def _refused_share(sent: Sequence[Counts], is_selection: bool) -> float | None:
+def _refused_share(sent: Sequence[GroupCounts], is_selection: bool) -> float | None:
     """Return the share refused of the messages that some clients sent, or None without any.
 
     The hub's share has all refusals. That of selected clients has none that is the hub's own fault.
@@ -113,9 +113,9 @@ def _span(outage: PastOutage | HubOutage) -> OpenSpan:
     return OpenSpan(span.since, None if outage.is_lasting else span.until, span.seconds)
 
 
-def _outage(outage: PastOutage) -> Outage:
+def _outage(outage: PastOutage) -> OutageRow:
     span = _span(outage)
-    return Outage(span.since, span.until, span.seconds, outage.client, outage.kind)
+    return OutageRow(span.since, span.until, span.seconds, outage.client, outage.kind)
 
 
 def _seconds(periods: Iterable[EpochPeriod]) -> int:

@@ -15,11 +15,11 @@ from msgspec.structs import astuple
 
 from admin.report.figures import (
     COUNTS,
+    BaseReport,
     Contact,
     ErrorRow,
     ErrorsReport,
     OpenSpan,
-    Report,
     Row,
     ServiceReport,
     Span,
@@ -45,7 +45,7 @@ def errors_table(report: ErrorsReport, language: Literal["fr", "en"]) -> Table:
     return [(*ErrorRow.__struct_fields__, "meaning"), *rows]
 
 
-def missing_table(report: Report) -> Table:
+def missing_table(report: BaseReport) -> Table:
     return _periods(report.missing)
 
 

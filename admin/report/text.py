@@ -10,9 +10,9 @@ from msgspec.structs import astuple
 from admin.report.figures import (
     CERTIFICATE_DAYS,
     COUNTS,
+    BaseReport,
     ErrorsReport,
     OpenSpan,
-    Report,
     ServiceReport,
     Span,
     TrialReport,
@@ -45,7 +45,7 @@ def aligned(table: Table) -> str:
     return "\n".join("  ".join(row).rstrip() for row in zip(*columns, strict=True))
 
 
-def coverage(report: Report) -> list[str]:
+def coverage(report: BaseReport) -> list[str]:
     """Return the lines that say which period a report covers, and what is missing from it."""
     lines = [f"from {report.since} to {report.until} inclusive, in the time of Paris"]
     lines += [
@@ -91,7 +91,7 @@ def trial_text(report: TrialReport, language: Literal["fr", "en"]) -> str:
     )
 
 
-def table_text(report: Report, table: Table) -> str:
+def table_text(report: BaseReport, table: Table) -> str:
     """Return a report's one table. An empty one is no good news if hours are missing."""
     if len(table) == 1 and report.missing:
         return "Nothing was counted, and nothing is known of the missing hours."

@@ -8,7 +8,7 @@ from msgspec import Struct
 from router.broker.objects import Rights, TopicRights
 
 
-class Overview(Struct, frozen=True):
+class BrokerOverview(Struct, frozen=True):
     rabbitmq_version: str
     cluster_name: str
 
@@ -54,18 +54,18 @@ class UserConnection(Struct, frozen=True):
     vhost: str
 
 
-class Application(Struct, frozen=True):
+class ListedApplication(Struct, frozen=True):
     name: str
     version: str
 
 
-class Node(Struct, frozen=True):
+class ListedNode(Struct, frozen=True):
     """A node. One that is down or has just started gives neither its disk nor its applications."""
 
     running: bool = False
     disk_free: object = None
     disk_free_limit: object = None
-    applications: tuple[Application, ...] = ()
+    applications: tuple[ListedApplication, ...] = ()
 
 
 class FeatureFlag(Struct, frozen=True):

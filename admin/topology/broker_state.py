@@ -5,7 +5,14 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from admin.topology.answers import FeatureFlag, ListedBinding, ListedLimits, Node, User, VhostRights
+from admin.topology.answers import (
+    FeatureFlag,
+    ListedBinding,
+    ListedLimits,
+    ListedNode,
+    User,
+    VhostRights,
+)
 from admin.topology.broker_version import all_nodes_can_delay
 from router.broker.listings import Named
 from router.broker.management import Management, NotFound
@@ -100,7 +107,7 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     actual_vhosts = {
         name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours
     }
-    nodes = api.read(list[Node], "nodes", columns=",".join(Node.__struct_fields__))
+    nodes = api.read(list[ListedNode], "nodes", columns=",".join(ListedNode.__struct_fields__))
     # RabbitMQ cannot be downgraded, so a delay that is in force stays while a node is away.
     is_delaying = any(has_nack_delay(vhost.policies) for vhost in actual_vhosts.values())
     return Actual(
@@ -171,7 +178,7 @@ def _user_limits(api: Management) -> dict[str, UserLimits] | None:
     }
 
 
-def _disk_free_bytes(nodes: Iterable[Node]) -> int | None:
+def _disk_free_bytes(nodes: Iterable[ListedNode]) -> int | None:
     free = [
         max(0, node.disk_free - node.disk_free_limit)
         for node in nodes

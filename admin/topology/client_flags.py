@@ -11,8 +11,8 @@ from admin.topology.broker_state import Actual, ActualVhost
 from admin.topology.operations import (
     DeleteShovel,
     LockOut,
-    Narrow,
     Operation,
+    RevokeInboxes,
     SetRights,
     SetTopicRights,
     Unbind,
@@ -51,7 +51,7 @@ def blocking_operations(
                 yield operation
             case LockOut(user=user) if user in logins:
                 yield operation
-            case Narrow(lost=lost) if set(lost).intersection(names.all_inboxes(client_id)):
+            case RevokeInboxes(lost=lost) if set(lost).intersection(names.all_inboxes(client_id)):
                 if patterns.fits(operation.rights.read) and patterns.fits(operation.topic.write):
                     yield operation
                 else:
@@ -142,7 +142,7 @@ def _taking(client: Client, login: str, vhost: ActualVhost) -> Operation:
     if rights and topic:
         rights_left, topic_left = without_client(rights, topic, client.id)
         if rights_left.read != NOTHING:
-            return Narrow(vhost.name, rights_left, topic_left, tuple(sorted(client.inboxes)))
+            return RevokeInboxes(vhost.name, rights_left, topic_left, tuple(sorted(client.inboxes)))
     return LockOut(login, vhost.name)
 
 

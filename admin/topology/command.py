@@ -9,7 +9,7 @@ from admin.topology.departures import (
     Membership,
 )
 from admin.topology.diff import Plan
-from admin.topology.password_record import Record
+from admin.topology.password_record import PasswordRecord
 from router.core.directory.version import (
     Content,
     Version,
@@ -18,7 +18,7 @@ from router.core.directory.version import (
 )
 from router.directory.file import DirectoryFile
 from router.observe.audit import AuditFact
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.strict import SettingsError
 
 Say = Callable[[str], None]
@@ -62,7 +62,7 @@ class Planned(Struct, frozen=True):
     """
     can_delay: bool
     """Whether the broker delays nacked messages."""
-    password_records: Mapping[str, Record] = {}
+    password_records: Mapping[str, PasswordRecord] = {}
     """The records of the hub's own passwords that must be written, by the user's name."""
     begun_blocks: frozenset[str] = frozenset()
     """The ids whose notes of a block this version settles (see `broker_notes`)."""
@@ -82,7 +82,7 @@ class Planned(Struct, frozen=True):
         return changes(content_of(self.before), self.version.content) or ("the clients as before",)
 
 
-class Options(Struct, frozen=True):
+class ChangeOptions(Struct, frozen=True):
     """The options with which a command changes the directory.
 
     - `action` and `facts` are written to the audit log.
@@ -107,7 +107,7 @@ class Options(Struct, frozen=True):
     force: bool = False
     urgent: bool = False
     read_packs: bool = False
-    packs: Packs | None = None
+    packs: PackCache | None = None
     members: bool = False
     file: DirectoryFile | None = None
     unblocks: str = ""

@@ -310,7 +310,7 @@ def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operation
 
 def _narrowings(
     desired: DesiredVhost, actual: ActualVhost
-) -> Iterable[operations.LockOut | operations.Narrow]:
+) -> Iterable[operations.LockOut | operations.RevokeInboxes]:
     """Yield the operations that stop each remaining login from reading inboxes of other clients.
 
     These operations only revoke. A login gets its new clients in a later step.
@@ -333,7 +333,7 @@ def _narrowings(
         if lost := tuple(sorted({*readable, *unclosed.get(login, ())} - own)):
             ids = {client.id for client in namings if permitted(read, client.inboxes)}
             if kept := [client for client in namings if client.id in ids]:
-                yield operations.Narrow(
+                yield operations.RevokeInboxes(
                     desired.name, login_rights(login, kept), login_topic_rights(login, kept), lost
                 )
             else:
@@ -341,10 +341,10 @@ def _narrowings(
 
 
 def _after(
-    losses: Sequence[operations.LockOut | operations.Narrow], actual: ActualVhost
+    losses: Sequence[operations.LockOut | operations.RevokeInboxes], actual: ActualVhost
 ) -> ActualVhost:
     """Return the vhost as it will be once these permissions have been revoked."""
-    narrowed = [each for each in losses if isinstance(each, operations.Narrow)]
+    narrowed = [each for each in losses if isinstance(each, operations.RevokeInboxes)]
     users = {
         each.user if isinstance(each, operations.LockOut) else each.rights.user for each in losses
     }

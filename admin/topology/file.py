@@ -14,7 +14,7 @@ from admin.directory.merge import Merged, listed_twice, merge, merge_new
 from admin.directory.writer import DirectoryWriter
 from admin.topology.apply import Applied, change, version_in_force
 from admin.topology.client_flags import unblocked
-from admin.topology.command import Edit, Options, Planned
+from admin.topology.command import ChangeOptions, Edit, Planned
 from router.broker.management import Management, ManagementError, management_of
 from router.core.directory.version import Content, Version, completed
 from router.directory.file import (
@@ -27,7 +27,7 @@ from router.directory.file import (
 from router.http_client import reused_connections
 from router.settings.config import Config
 from router.settings.files import locked
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.strict import SettingsError, SettingsFault
 
 
@@ -142,18 +142,18 @@ def apply(
     progress: Callable[[str, float], None] | None = None,
     counts_rights: bool = False,
     review: Callable[[Planned], None] | None = None,
-    packs: Packs | None = None,
+    packs: PackCache | None = None,
 ) -> Applied:
     """Apply the directory file: this is `hubex topology apply`.
 
     The file's content becomes the next version, the broker is changed to match, and the new
-    version's number is written into the file. `Options` explains the options. Raises
+    version's number is written into the file. `ChangeOptions` explains the options. Raises
     DirectoryFileError, Outdated, and the errors of `change`.
     """
     path = config.directory.file
     with locked(path.parent):
         file = read_file(config, others)
-        options = Options(
+        options = ChangeOptions(
             force=force,
             read_packs=True,
             packs=packs,

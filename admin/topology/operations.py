@@ -323,7 +323,7 @@ class LockOut(Operation, frozen=True):
         lock_out(api, self.user, vhost=self.vhost)
 
 
-class Narrow(Operation, frozen=True):
+class RevokeInboxes(Operation, frozen=True):
     """Revokes a login's access to the inboxes `lost`, and closes its connections.
 
     The login keeps `rights` and `topic`, the permissions for its other clients.

@@ -48,7 +48,7 @@ class PasswordHash(Struct, frozen=True):
         return hmac.compare_digest(self.scrypt, _scrypt(digest, self.salt))
 
 
-class Record(Struct, frozen=True):
+class PasswordRecord(Struct, frozen=True):
     """A user's passwords, the oldest first. The last is the current one."""
 
     hashes: Annotated[tuple[PasswordHash, ...], Meta(max_length=MOST_PASSWORDS)]
@@ -60,8 +60,8 @@ class Record(Struct, frozen=True):
         """Return whether a password that is not the current one has been so before."""
         return any(each.is_of(password) for each in reversed(self.hashes[:-1]))
 
-    def with_current(self, password: str) -> Record:
-        return Record((*self.hashes, PasswordHash.of(password))[-MOST_PASSWORDS:])
+    def with_current(self, password: str) -> PasswordRecord:
+        return PasswordRecord((*self.hashes, PasswordHash.of(password))[-MOST_PASSWORDS:])
 
 
 class BrokerHash(Struct, frozen=True):
@@ -79,20 +79,20 @@ class _Parameter(Struct, frozen=True):
     value: object
 
 
-def read_record(api: Management, user: str) -> tuple[Record, bool]:
+def read_record(api: Management, user: str) -> tuple[PasswordRecord, bool]:
     """Return a user's record, and whether it must be written again, because it is of hubex 5.0.
 
     Raises ManagementError.
     """
-    record = _read_parameter(api, _PARAMETER_PREFIX + user, Record) or Record(())
+    record = _read_parameter(api, _PARAMETER_PREFIX + user, PasswordRecord) or PasswordRecord(())
     entries = _read_parameter(api, _PARAMETER_PREFIX_OF_5_0 + user, list[BrokerHash])
     # A machine with 5.0 may have changed the password since. But an entry that repeats, with its
     # salt, came back by an import of definitions and by nobody's choice.
     hashes = dict.fromkeys((*record.hashes, *map(_hardened, (entries or [])[-MOST_PASSWORDS:])))
-    return Record(tuple(hashes)[-MOST_PASSWORDS:]), entries is not None
+    return PasswordRecord(tuple(hashes)[-MOST_PASSWORDS:]), entries is not None
 
 
-def write_record(api: Management, user: str, record: Record) -> None:
+def write_record(api: Management, user: str, record: PasswordRecord) -> None:
     """Store a user's record, in place of one of hubex 5.0 too. Raises ManagementError."""
     value = msgspec.to_builtins(record)
     api.put("global-parameters", _PARAMETER_PREFIX + user, body={"value": value})

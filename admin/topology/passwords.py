@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from admin.topology.answers import User
 from admin.topology.operations import CreateUser, Operation, SetPassword
-from admin.topology.password_record import Record, read_record
+from admin.topology.password_record import PasswordRecord, read_record
 from router.broker.management import Management, NotFound, Unauthorized
 from router.settings.config import Config, ConfigError
 from router.settings.secret_files import flaw_of_file
@@ -24,7 +24,7 @@ Users = Mapping[str, WatchConfig | MonitorConfig | BrokerConfig]
 """The section of the settings that names each user's password file, by the user's name."""
 
 
-class Passwords(Struct, frozen=True):
+class PasswordDifferences(Struct, frozen=True):
     """How this machine's password files differ from the broker."""
 
     changes: tuple[SetPassword, ...]
@@ -32,7 +32,7 @@ class Passwords(Struct, frozen=True):
     """The files whose password has been replaced on the broker, by the user's name."""
     faults: tuple[SettingsFault, ...]
     """The flawed passwords that must not come into force, and the replaced ones that are."""
-    records: dict[str, Record]
+    records: dict[str, PasswordRecord]
     """The records to write before any change, by the user's name."""
 
     @property
@@ -66,7 +66,7 @@ def created_users(config: Config, operations: Iterable[Operation]) -> Users:
     return {name: section for name, section in own_users(config).items() if name in created}
 
 
-def compare_passwords(config: Config, api: Management, users: Users) -> Passwords:
+def compare_passwords(config: Config, api: Management, users: Users) -> PasswordDifferences:
     """Compare these users' files with the broker. Raises ManagementError and ConfigError."""
     changes = []
     old_files = {}
@@ -91,7 +91,7 @@ def compare_passwords(config: Config, api: Management, users: Users) -> Password
                 records[name] = record.with_current(password)
             if user is not None and not is_in_force:
                 changes.append(SetPassword(name, password=True, tags=",".join(user.tags)))
-    return Passwords(tuple(changes), old_files, tuple(faults), records)
+    return PasswordDifferences(tuple(changes), old_files, tuple(faults), records)
 
 
 def passwords_not_kept(

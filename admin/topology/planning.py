@@ -18,7 +18,7 @@ from admin.topology.client_flags import (
     shut_out,
     unblocked,
 )
-from admin.topology.command import Edit, Options, Planned, TopologyRefused
+from admin.topology.command import ChangeOptions, Edit, Planned, TopologyRefused
 from admin.topology.departures import (
     expired_formers,
     kept_clients,
@@ -30,7 +30,7 @@ from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.forces import crossing_warnings
 from admin.topology.guest_keys import guest_key_faults
 from admin.topology.operations import LockOut
-from admin.topology.packs import CheckedPacks, check_packs, new_trials, old_router_faults
+from admin.topology.pack_checks import CheckedPacks, check_packs, new_trials, old_router_faults
 from admin.topology.passwords import compare_passwords, created_users, own_users
 from admin.topology.reading import lock_and_read, read_broker
 from admin.topology.running import (
@@ -65,7 +65,7 @@ from router.directory.release import releases_of_routers
 from router.observe.audit import AuditError
 from router.observe.person import command_person
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.sections import MIB
 from router.tls.contexts import PkiError
 from validators.manifest import Manifest
@@ -82,7 +82,7 @@ def plan_change(
     api: Management,
     writer: DirectoryWriter,
     edit: Edit,
-    options: Options,
+    options: ChangeOptions,
     *,
     routes_first: bool,
 ) -> Planned:
@@ -245,7 +245,7 @@ def _slips(
     before: Version | None,
     stored: Content | None,
     wanted: Content,
-    options: Options,
+    options: ChangeOptions,
     manifests: Mapping[str, Manifest],
 ) -> tuple[list[Slip], list[str]]:
     """Return the slips of typing for which the change is refused, and a warning for each other.
@@ -268,7 +268,7 @@ def _slips(
     return refused, warnings
 
 
-def _last_stored(config: Config, options: Options) -> Content | None:
+def _last_stored(config: Config, options: ChangeOptions) -> Content | None:
     """Return what stands for a lost directory: the file's content, if it has ever been applied."""
     file = options.file
     if file is None and config.directory.file.exists():
@@ -293,7 +293,7 @@ def _read_packs(
     wanted: Content,
     before: Version | None,
     stored: Content | None,
-    options: Options,
+    options: ChangeOptions,
 ) -> CheckedPacks:
     """Check the model packs.
 
@@ -304,7 +304,7 @@ def _read_packs(
     if before is not None and not options.read_packs:
         return CheckedPacks(before.pack_digests)
     applied = before.pack_digests if before else {}
-    files = options.packs or Packs(config.packs.folder)
+    files = options.packs or PackCache(config.packs.folder)
     packs = check_packs(files, wanted, stored or Content(), applied)
     if packs.faults:
         return packs
@@ -329,7 +329,11 @@ def _models_of(manifests: Mapping[str, Manifest]) -> set[str]:
 
 
 def _with_blocks_kept(
-    before: Version | None, wanted: Content, actual: Actual, options: Options, begun: frozenset[str]
+    before: Version | None,
+    wanted: Content,
+    actual: Actual,
+    options: ChangeOptions,
+    begun: frozenset[str],
 ) -> tuple[Content, list[str]]:
     """Undo in `wanted` each unblocking that is not allowed; return it with a note for each.
 

@@ -6,7 +6,7 @@ from typing import Final
 
 from admin.directory.writer import DirectoryWriter
 from admin.topology.broker_state import read_actual
-from admin.topology.command import Options, Say
+from admin.topology.command import ChangeOptions, Say
 from admin.topology.diff import plan
 from admin.topology.operations import CreateQueue, DeleteQueue, Operation, PutShovel
 from admin.topology.shovels import put_shovel
@@ -28,7 +28,7 @@ SETTLE_SECONDS: Final = 2.0
 """How long to wait for messages and directory versions that are in transit to arrive."""
 DELAYED_SECONDS: Final = NACK_DELAY_MS / 1000 + SETTLE_SECONDS
 """After this time a nacked message is ready again or, if nacked anew, counted by the API."""
-_PLAIN: Final = Options()
+_PLAIN: Final = ChangeOptions()
 
 
 class NotKept(ManagementError):
@@ -47,7 +47,7 @@ def perform(
     writer: DirectoryWriter,
     operations: Sequence[Operation],
     say: Say,
-    options: Options = _PLAIN,
+    options: ChangeOptions = _PLAIN,
 ) -> None:
     """Run the operations in order, and show them or their progress to the operator.
 

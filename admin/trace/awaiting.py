@@ -13,7 +13,7 @@ from router.core.directory.version import Version
 from router.core.routing.decisions import Relay
 from router.directory.rules import rules_of_all_vhosts
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from watch.api import OVERDUE, EventsError, Query, SameWatchClient, WatchChanged
 from watch.asking import Unanswered
 from watch.state import State
@@ -111,6 +111,6 @@ def _count_parts(
     settings: Config, version: Version, client: Client, vhost: str, body: bytes, now: datetime
 ) -> int:
     """Return how many messages the recipient gets for a body, by the router's own code."""
-    rules = rules_of_all_vhosts(settings, version, Packs(settings.packs.folder))[vhost]
+    rules = rules_of_all_vhosts(settings, version, PackCache(settings.packs.folder))[vhost]
     decision = decision_about(rules, client, body, now)
     return len(decision.bodies) if isinstance(decision, Relay) else 1

@@ -22,7 +22,7 @@ from typing import Final
 
 import msgspec
 
-from admin.trace.wording import Note
+from admin.trace.wording import SearchNote
 from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent, field_name, read_line
 from router.observe.log_files import EVENT_START, PACKED, files_of
@@ -38,7 +38,7 @@ _NULS: Final = re.compile(rb"\0+")
 
 _Test = Callable[[MessageEvent], bool]
 _Line = tuple[bytes, MessageEvent]
-_Sieve = Callable[[bytes], Iterable[bytes]]
+_Prefilter = Callable[[bytes], Iterable[bytes]]
 """Returns those of some lines that may match, or that may be damaged."""
 
 
@@ -78,20 +78,22 @@ class LocalLogs:
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return every event that has or references one of `ids`. Raises EventsError."""
         own = set(ids)
-        sieve: _Sieve
+        prefilter: _Prefilter
         if len(own) <= MOST_NEEDLES:
-            sieve = partial(_with_any, [msgspec.json.encode(each) for each in own if each])
+            prefilter = partial(_with_any, [msgspec.json.encode(each) for each in own if each])
         else:
-            sieve = partial(_with_ids, own)
+            prefilter = partial(_with_ids, own)
         # Drop repeated lines: a backup copy of the log in the same folder has the same lines.
-        return list(dict(self._lines(lambda event: not own.isdisjoint(event.ids), sieve)).values())
+        return list(
+            dict(self._lines(lambda event: not own.isdisjoint(event.ids), prefilter)).values()
+        )
 
     def select(self, passes: _Test, wanted: list[bytes] | None) -> Iterator[MessageEvent]:
         """Yield every event that passes. Its line must have one of `wanted`, if that is given."""
-        sieve: _Sieve = bytes.splitlines if wanted is None else partial(_with_any, wanted)
-        return (event for _, event in self._lines(passes, sieve))
+        prefilter: _Prefilter = bytes.splitlines if wanted is None else partial(_with_any, wanted)
+        return (event for _, event in self._lines(passes, prefilter))
 
-    def _lines(self, passes: _Test, sieve: _Sieve) -> Iterator[_Line]:
+    def _lines(self, passes: _Test, prefilter: _Prefilter) -> Iterator[_Line]:
         """Yield the lines that pass. Raises EventsError if the log is missing or cannot be read."""
         try:
             with ExitStack() as stack:
@@ -99,7 +101,7 @@ class LocalLogs:
                 if not files:
                     raise EventsError(f"no log at {self._log}")
                 for path, file in files:
-                    yield from self._matching(path, file, passes, sieve)
+                    yield from self._matching(path, file, passes, prefilter)
         except OSError as error:
             raise EventsError(f"{self._log}: {error.strerror or error}") from None
 
@@ -114,7 +116,7 @@ class LocalLogs:
                 stack.close()
 
     def _matching(
-        self, path: Path, file: BufferedReader, passes: _Test, sieve: _Sieve
+        self, path: Path, file: BufferedReader, passes: _Test, prefilter: _Prefilter
     ) -> Iterator[_Line]:
         written_at = os.fstat(file.fileno()).st_mtime
         ends = [until for since, until in self._periods if since <= written_at]
@@ -128,7 +130,7 @@ class LocalLogs:
                     if number == 0 and min(times) >= max(ends):
                         return
                     self._has_read(*times)
-                for text in chain.from_iterable(map(_event_texts, sieve(lines))):
+                for text in chain.from_iterable(map(_event_texts, prefilter(lines))):
                     event = _event_of(text)
                     if event is None:
                         unreadable += 1
@@ -136,10 +138,10 @@ class LocalLogs:
                         self._has_read(event.at.timestamp())
                         yield text, event
         except EOFError, zlib.error, gzip.BadGzipFile:
-            self._tell_once(Note.DAMAGED(path=path))
+            self._tell_once(SearchNote.DAMAGED(path=path))
         if unreadable:
             noun = "line" if unreadable == 1 else "lines"
-            self._tell_once(Note.UNREADABLE_LINES(path=path, count=unreadable, lines=noun))
+            self._tell_once(SearchNote.UNREADABLE_LINES(path=path, count=unreadable, lines=noun))
 
     def _has_read(self, *times: float) -> None:
         times += self.period or ()

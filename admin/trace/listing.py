@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from admin.trace.nameless import ENDS_OF_PARKING, histories
 from admin.trace.period import DAY_SECONDS
-from admin.trace.sources import PAGE_EVENTS, Page, Source
+from admin.trace.sources import PAGE_EVENTS, EventSource, Page
 from admin.trace.story import TracedMessage
 from router.conversions.context import own_id
 from router.names import ABOUT_ANOTHER, NO_REFERENCE
@@ -48,14 +48,16 @@ Describe = Callable[[Status], TracedMessage]
 Key = tuple[str, str, str]
 
 
-class Listed(Struct):
+class MessageListing(Struct):
     """The messages of a list, oldest first. If it is cut, others may lie up to `unread_until`."""
 
     messages: list[TracedMessage] = []
     unread_until: float | None = None
 
 
-def list_messages(source: Source, query: Query, state: str, describe: Describe) -> Listed:
+def list_messages(
+    source: EventSource, query: Query, state: str, describe: Describe
+) -> MessageListing:
     """Return the newest messages that pass the query's filters and are in `state`."""
 
     def passes(message: TracedMessage) -> bool:
@@ -67,7 +69,7 @@ def list_messages(source: Source, query: Query, state: str, describe: Describe) 
     ends = [reading.read(each) for each in _queries(query, state)]
     messages = [*reversed(reading.messages.values()), *reading.nameless_messages()]
     messages.sort(key=lambda message: message.stages[0].at)
-    return Listed(messages, max((end for end in ends if end is not None), default=None))
+    return MessageListing(messages, max((end for end in ends if end is not None), default=None))
 
 
 def has_state(message: TracedMessage, state: str) -> bool:
@@ -93,7 +95,7 @@ def is_on_vhost(message: TracedMessage, vhosts: Collection[str]) -> bool:
     return not vhosts or (message.inbox_vhost or message.vhost) in vhosts
 
 
-def pages_until(ends_at: float, source: Source, query: Query) -> Iterator[Page]:
+def pages_until(ends_at: float, source: EventSource, query: Query) -> Iterator[Page]:
     """Yield a query's first page, and the others until `time.perf_counter` is at `ends_at`."""
     for page in source.pages(query):
         yield page
@@ -131,7 +133,7 @@ class _Reading:
     """Collects the messages that pass, from the pages of some queries."""
 
     def __init__(
-        self, source: Source, describe: Describe, passes: Callable[[TracedMessage], bool]
+        self, source: EventSource, describe: Describe, passes: Callable[[TracedMessage], bool]
     ) -> None:
         self._source = source
         self._describe = describe

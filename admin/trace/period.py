@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from admin.moments import parse_moment
-from admin.trace.wording import Note
+from admin.trace.wording import SearchNote
 from router.phrases import Phrase, Plain, joined
 from watch.api import Gap
 
@@ -42,14 +42,16 @@ class Searched(Struct, frozen=True):
 
     def text(self) -> Phrase:
         if self.is_empty:
-            return _about_period(Note.OTHER_PERIOD, self.since, self.until, source=self.source)
+            return _about_period(
+                SearchNote.OTHER_PERIOD, self.since, self.until, source=self.source
+            )
         since = max(self.since, self.wanted_since)
         until = min(self.until, self.wanted_until)
-        notes = [_about_period(Note.SEARCHED, since, until, source=self.source)]
+        notes = [_about_period(SearchNote.SEARCHED, since, until, source=self.source)]
         if self.wanted_since < self.since:
-            notes.append(Note.NOTHING_OLDER())
+            notes.append(SearchNote.NOTHING_OLDER())
         if self.source == WATCH and since < self.until - DAY_SECONDS - 60:
-            notes.append(Note.POSITIONS())
+            notes.append(SearchNote.POSITIONS())
         return joined(Plain.SEMICOLON, notes)
 
 
@@ -60,13 +62,16 @@ def gap_texts(gaps: list[Gap], since: float, until: float) -> list[Phrase]:
         gaps = [Gap(earlier[0].since, max(gap.until for gap in earlier)), *gaps[-LISTED_GAPS:]]
     return [
         _about_period(
-            Note.CLIENTS_GAP if gap.client else Note.GAP, gap.since, gap.until, client=gap.client
+            SearchNote.CLIENTS_GAP if gap.client else SearchNote.GAP,
+            gap.since,
+            gap.until,
+            client=gap.client,
         )
         for gap in gaps
     ]
 
 
-def _about_period(note: Note, since: float, until: float, **arguments: str) -> Phrase:
+def _about_period(note: SearchNote, since: float, until: float, **arguments: str) -> Phrase:
     return note(since=time_text(since), until=time_text(until), **arguments)
 
 

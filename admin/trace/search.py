@@ -25,7 +25,7 @@ from admin.trace.listing import (
     with_answers,
 )
 from admin.trace.period import DAY_SECONDS, Searched, gap_texts, time_text
-from admin.trace.sources import LogSource, Source, WatchSource
+from admin.trace.sources import EventSource, LogSource, WatchSource
 from admin.trace.story import (
     TracedMessage,
     describe,
@@ -33,7 +33,7 @@ from admin.trace.story import (
     logged_forms,
     with_unknown_answer,
 )
-from admin.trace.wording import Fate, Note
+from admin.trace.wording import MessageState, SearchNote
 from router.conversions.context import own_id
 from router.observe.events import MessageEvent
 from router.observe.sink import STDOUT_TARGET
@@ -91,14 +91,14 @@ def by_filters(
     return _on_one_watch(settings, search)
 
 
-def _list(source: Source, query: Query, state: str, describe_one: Describe) -> Traces:
+def _list(source: EventSource, query: Query, state: str, describe_one: Describe) -> Traces:
     since, until = period_of(query, time.time())
     listed = list_messages(source, query, state, describe_one)
     traces = Traces(listed.messages)
     if listed.unread_until is not None and listed.unread_until >= since:
         since = min(listed.unread_until, until, time.time())
         traces.is_cut = True
-        traces.warnings = [Note.STOPPED(until=time_text(ceil(since)))]
+        traces.warnings = [SearchNote.STOPPED(until=time_text(ceil(since)))]
     traces.searched = source.searched(since, until)
     return traces
 
@@ -115,15 +115,15 @@ def _warnings(watch: WatchSource, since: float, until: float) -> list[Phrase]:
     """Return why the watch's answers about a period may be incomplete."""
     warnings = []
     if not watch.coverage.is_up_to_date:
-        warnings.append(joined(Plain.COLON, (Unanswered.NOT_HEARING(), Note.LAST_MISSING())))
+        warnings.append(joined(Plain.COLON, (Unanswered.NOT_HEARING(), SearchNote.LAST_MISSING())))
     if watch.was_cut:
-        warnings.append(Note.TOO_MANY())
+        warnings.append(SearchNote.TOO_MANY())
     return [*warnings, *gap_texts(watch.coverage.gaps, since, until)]
 
 
 def _describe_from_log(status: Status) -> TracedMessage:
     """Describe a message from a log. Another machine may have routed its answer."""
-    return with_unknown_answer(describe(status), Fate.IN_INBOX_BY_LOG)
+    return with_unknown_answer(describe(status), MessageState.IN_INBOX_BY_LOG)
 
 
 def _describe(status: Status, coverage: Coverage) -> TracedMessage:
@@ -139,7 +139,7 @@ def _describe(status: Status, coverage: Coverage) -> TracedMessage:
     message = describe(status)
     # The watch decides by itself that a message is lost, and it does so because of a gap.
     if may_lack_answer and status.state is State.DELIVERED:
-        return with_unknown_answer(message, Fate.IN_INBOX_BY_GAP)
+        return with_unknown_answer(message, MessageState.IN_INBOX_BY_GAP)
     return message
 
 
@@ -192,7 +192,7 @@ def by_id(
             for each in statuses(traces.events)
         ]
         if not known.issuperset(event.distribution_id for event in traces.events):
-            traces.warnings.append(Note.THIS_MACHINE(why=Note.NOT_IN_WATCH()))
+            traces.warnings.append(SearchNote.THIS_MACHINE(why=SearchNote.NOT_IN_WATCH()))
         traces.searched[:0] = watch.searched(-inf, inf)
         traces.warnings += _warnings(watch, *_around(traces.events))
         return traces
@@ -204,7 +204,7 @@ def by_id(
             where = "goes to standard output" if target == STDOUT_TARGET else f"is not at {target}"
             raise EventsError(f"{error}, and the log {where}: use --log FILE") from None
         traces = _from_logs([Path(target)], identifier, within)
-        traces.warnings.insert(0, Note.THIS_MACHINE(why=phrase_of(error)))
+        traces.warnings.insert(0, SearchNote.THIS_MACHINE(why=phrase_of(error)))
         return traces
 
 
@@ -223,7 +223,7 @@ def during(traces: Traces, query: Query) -> Traces:
         searched=[
             replace(each, wanted_since=since, wanted_until=until) for each in traces.searched
         ],
-        warnings=traces.warnings + ([Note.FILTERED_OUT(count=hidden)] if hidden else []),
+        warnings=traces.warnings + ([SearchNote.FILTERED_OUT(count=hidden)] if hidden else []),
     )
 
 
@@ -237,7 +237,7 @@ def _from_logs(logs: Sequence[Path], identifier: str, within: Query) -> Traces:
     return traces
 
 
-def _related(source: Source, find: Find, identifier: str, within: Query) -> Traces:
+def _related(source: EventSource, find: Find, identifier: str, within: Query) -> Traces:
     """Return the events of the messages with an id, of their answers, and of what they answer."""
     if not (within.sender or within.recipient):
         return Traces(events=find_related_events(find, identifier))
@@ -256,7 +256,7 @@ def _related(source: Source, find: Find, identifier: str, within: Query) -> Trac
                 if len(own) >= MOST_FOUND:
                     break
             if page.unread_until is not None:
-                traces.warnings = [Note.TOO_MANY()]
+                traces.warnings = [SearchNote.TOO_MANY()]
             found += own
         return found
 

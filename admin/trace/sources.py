@@ -35,7 +35,7 @@ class Page(NamedTuple):
     unread_until: float | None
 
 
-class Source(Protocol):
+class EventSource(Protocol):
     """Each method raises EventsError if the source cannot be read."""
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:

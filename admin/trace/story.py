@@ -11,7 +11,14 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.trace.wording import ClientState, Death, Detail, Fate, Step, Untold
+from admin.trace.wording import (
+    ClientState,
+    DeadLetterReason,
+    Detail,
+    MessageState,
+    StageWording,
+    UndeliverableCause,
+)
 from clientlib.display import printable
 from clientlib.language import translate_cause
 from router import names
@@ -151,13 +158,13 @@ def describe(status: Status) -> TracedMessage:
     )
 
 
-def with_unknown_answer(message: TracedMessage, in_inbox: Fate) -> TracedMessage:
+def with_unknown_answer(message: TracedMessage, in_inbox: MessageState) -> TracedMessage:
     """Take back the claim that no answer has come, for a source that would not know of one."""
     state = message.state
-    if state.code is Fate.IN_INBOX:
+    if state.code is MessageState.IN_INBOX:
         return replace(message, state=in_inbox())
-    if state.code is Fate.LOST:
-        return replace(message, state=Fate.PERHAPS_LOST(**state.arguments))
+    if state.code is MessageState.LOST:
+        return replace(message, state=MessageState.PERHAPS_LOST(**state.arguments))
     return message
 
 
@@ -167,26 +174,30 @@ def _state_text(status: Status) -> Phrase:
     if status.answer is not None:
         answered = _answered(status.answer)(answer=status.answer.distribution_id)
         is_refused = last.action == Action.REFUSED and not last.dead_in
-        return joined(Plain.COMMA, (answered, Fate.COPY_REFUSED())) if is_refused else answered
+        return (
+            joined(Plain.COMMA, (answered, MessageState.COPY_REFUSED())) if is_refused else answered
+        )
     if status.state is State.LOST:
-        return Fate.LOST(told=Fate.NOT_TOLD() if last.unreported else Fate.TOLD_TO_RESEND())
+        return MessageState.LOST(
+            told=MessageState.NOT_TOLD() if last.unreported else MessageState.TOLD_TO_RESEND()
+        )
     if last.action in (Action.DROPPED, Action.REPLAYED):
-        return Step.named(last.action)
+        return StageWording.named(last.action)
     if last.dead_in:
-        told = Fate.TOLD() if last.queue else Fate.NOT_TOLD()
-        return Fate.DEAD(reason=_reason(last), queue=last.dead_in, told=told)
+        told = MessageState.TOLD() if last.queue else MessageState.NOT_TOLD()
+        return MessageState.DEAD(reason=_reason(last), queue=last.dead_in, told=told)
     # An acknowledgement or an error is never acknowledged, so do not say that none has come.
     if status.state is State.DELIVERED and status.subject.references:
-        return Fate.ANSWER_IN_INBOX()
+        return MessageState.ANSWER_IN_INBOX()
     if status.state is State.DISCARDED and last.unreported:
-        return Fate.ONLY_RECORDED()
-    if fate := _FATES.get(status.state):
-        return fate(code=last.status_code, reason=last.reason)
-    return Fate.ONLY_OVERDUE() if last.action in _NOTICES else Plain.NAME(name=last.action)
+        return MessageState.ONLY_RECORDED()
+    if wording := _STATE_WORDINGS.get(status.state):
+        return wording(code=last.status_code, reason=last.reason)
+    return MessageState.ONLY_OVERDUE() if last.action in _NOTICES else Plain.NAME(name=last.action)
 
 
 def _reason(event: MessageEvent) -> str:
-    return Death.named(event.reason) if event.dead_in and event.reason else event.reason
+    return DeadLetterReason.named(event.reason) if event.dead_in and event.reason else event.reason
 
 
 def _undeliverable_text(event: MessageEvent) -> Phrase:
@@ -197,35 +208,40 @@ def _undeliverable_text(event: MessageEvent) -> Phrase:
         subject.get(event.action, Plain.NOTHING)(),
         f"({event.status_code})" if event.status_code else "",
     )
-    return joined(Plain.COLON, (joined(Plain.BLANK, words), Untold.named(event.unreported)))
+    return joined(
+        Plain.COLON, (joined(Plain.BLANK, words), UndeliverableCause.named(event.unreported))
+    )
 
 
-def _answered(answer: MessageEvent) -> Fate:
+def _answered(answer: MessageEvent) -> MessageState:
     if answer.kind != "Ack":
         # An error does not prove that the message was received: a partner hub may have written it.
-        return Fate.ERROR_ANSWERED
+        return MessageState.ERROR_ANSWERED
     if answer.ack_refused:
-        return Fate.DECLINED
-    return Fate.FAILED if answer.ack_step == ERROR_STEP else Fate.ACKNOWLEDGED
+        return MessageState.DECLINED
+    return MessageState.FAILED if answer.ack_step == ERROR_STEP else MessageState.ACKNOWLEDGED
 
 
-_FATES: Final = {
-    State.SENT: Fate.IN_ROUTER,
-    State.DELIVERED: Fate.IN_INBOX,
-    State.REFUSED: Fate.REFUSED,
-    State.RETRIED: Fate.RETRIED,
-    State.PARKED: Fate.PARKED,
-    State.DISCARDED: Fate.DISCARDED,
-    State.EXPIRED: Fate.EXPIRED,
+_STATE_WORDINGS: Final = {
+    State.SENT: MessageState.IN_ROUTER,
+    State.DELIVERED: MessageState.IN_INBOX,
+    State.REFUSED: MessageState.REFUSED,
+    State.RETRIED: MessageState.RETRIED,
+    State.PARKED: MessageState.PARKED,
+    State.DISCARDED: MessageState.DISCARDED,
+    State.EXPIRED: MessageState.EXPIRED,
 }
 _FROM: Final = {
-    names.DEAD_INBOX: Step.FROM_INBOX,
-    names.DEAD_SHARD: Step.FROM_DISPATCH,
-    names.DEAD_PARKED: Step.FROM_PARKING,
-    names.UNKNOWN_QUEUE: Step.OF_NO_CLIENT,
+    names.DEAD_INBOX: StageWording.FROM_INBOX,
+    names.DEAD_SHARD: StageWording.FROM_DISPATCH,
+    names.DEAD_PARKED: StageWording.FROM_PARKING,
+    names.UNKNOWN_QUEUE: StageWording.OF_NO_CLIENT,
 }
 """The words for a message's arrival from each queue other than a client's dispatch queue."""
-_WITHOUT_REPORT: Final = {Action.LOST: Step.LOST_UNTOLD, Action.DISCARDED: Step.ONLY_RECORDED}
+_WITHOUT_REPORT: Final = {
+    Action.LOST: StageWording.LOST_UNTOLD,
+    Action.DISCARDED: StageWording.ONLY_RECORDED,
+}
 """The words for an action whose error report could not be delivered."""
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 _TROUBLES: Final = {*Reason} - {Reason.UNKNOWN, Reason.SERVED, Reason.LOST}
@@ -244,11 +260,11 @@ def stage_of(event: MessageEvent) -> Stage:
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
     if event.action == Action.REFUSED and not event.queue:
-        what = Step.REFUSED_UNTOLD()
+        what = StageWording.REFUSED_UNTOLD()
     elif event.unreported and event.action in _WITHOUT_REPORT:
         what = _WITHOUT_REPORT[event.action]()
     else:
-        what = Step.named(event.action)
+        what = StageWording.named(event.action)
     return Stage(
         at=at,
         what=what,
@@ -259,14 +275,14 @@ def stage_of(event: MessageEvent) -> Stage:
     )
 
 
-def _received(event: MessageEvent) -> Step:
+def _received(event: MessageEvent) -> StageWording:
     # docs/delivery/failures.md#retries
     is_retry = event.attempt and event.queue == names.UNKNOWN_QUEUE
     if event.queue in _FROM and not is_retry:
         return _FROM[event.queue]
     if event.attempt:
-        return Step.RETRY_RECEIVED
-    return Step.REPLAY_RECEIVED if event.replayed else Step.RECEIVED
+        return StageWording.RETRY_RECEIVED
+    return StageWording.REPLAY_RECEIVED if event.replayed else StageWording.RECEIVED
 
 
 def _received_how(event: MessageEvent) -> Phrase:

@@ -3,7 +3,7 @@
 from router.phrases import Wording
 
 
-class Fate(Wording):
+class MessageState(Wording):
     """The state of a message."""
 
     IN_ROUTER = "en cours de traitement par le routeur", "in the router's hands"
@@ -55,7 +55,7 @@ class Fate(Wording):
     ONLY_OVERDUE = "en retard, et rien d'autre n'est connu", "overdue, and nothing else is known"
 
 
-class Step(Wording):
+class StageWording(Wording):
     """What happened at a stage. A member with the name of an `Action` stands for that action."""
 
     RECEIVED = "reçu et vérifié", "received and checked"
@@ -111,7 +111,7 @@ class Detail(Wording):
     OF_OMISSION = "de ce qui a été omis", "what was left out"
 
 
-class Death(Wording):
+class DeadLetterReason(Wording):
     """Why the broker has given a message back, by the broker's own name for it."""
 
     EXPIRED = "expiré", "expired"
@@ -135,7 +135,7 @@ class ClientState(Wording):
     )
 
 
-class Untold(Wording):
+class UndeliverableCause(Wording):
     """Why an error report was not delivered, by the value of its `UndeliverableReason`."""
 
     INBOX_FULL = "sa file info était pleine", "its info inbox was full"
@@ -149,7 +149,7 @@ class Untold(Wording):
     INTERNAL_ERROR = "le hub n'a pas pu faire le rapport", "the hub failed to make the report"
 
 
-class Note(Wording):
+class SearchNote(Wording):
     """What a search has read, and what it may lack."""
 
     SEARCHED = (

@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 
-class Act(StrEnum):
+class FaultAction(StrEnum):
     """What a fault does to its victim."""
 
     KILL = "kill -9"
@@ -54,7 +54,7 @@ def victims_among(nodes: int) -> frozenset[FaultTarget]:
 class FaultKind(Struct, frozen=True):
     """An action on a victim. After `seconds` the victim is restarted, resumed or reconnected."""
 
-    act: Act
+    act: FaultAction
     victim: FaultTarget
     seconds: float
     gap_limit_seconds: float = 0.0
@@ -87,26 +87,37 @@ BEYOND_SECONDS: Final = 10.0
 """The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 
 KINDS: Final = (
-    FaultKind(Act.KILL, FaultTarget.WORKER, 0.0, 2.0),  # its supervisor starts it again
-    FaultKind(Act.KILL, FaultTarget.SUPERVISOR, RESTART_SECONDS),
-    FaultKind(Act.KILL, FaultTarget.LEADER, RESTART_SECONDS, 15.0),
-    FaultKind(Act.KILL, FaultTarget.FOLLOWER, RESTART_SECONDS, 15.0),
-    FaultKind(Act.KILL, FaultTarget.BALANCER, RESTART_SECONDS, 5.0),
-    FaultKind(Act.FREEZE, FaultTarget.WORKER, FREEZE_SECONDS),
-    FaultKind(Act.FREEZE, FaultTarget.SUPERVISOR, FREEZE_SECONDS),
+    FaultKind(FaultAction.KILL, FaultTarget.WORKER, 0.0, 2.0),  # its supervisor starts it again
+    FaultKind(FaultAction.KILL, FaultTarget.SUPERVISOR, RESTART_SECONDS),
+    FaultKind(FaultAction.KILL, FaultTarget.LEADER, RESTART_SECONDS, 15.0),
+    FaultKind(FaultAction.KILL, FaultTarget.FOLLOWER, RESTART_SECONDS, 15.0),
+    FaultKind(FaultAction.KILL, FaultTarget.BALANCER, RESTART_SECONDS, 5.0),
+    FaultKind(FaultAction.FREEZE, FaultTarget.WORKER, FREEZE_SECONDS),
+    FaultKind(FaultAction.FREEZE, FaultTarget.SUPERVISOR, FREEZE_SECONDS),
     FaultKind(
-        Act.FREEZE, FaultTarget.LEADER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS
+        FaultAction.FREEZE,
+        FaultTarget.LEADER,
+        NODE_LIMIT_SECONDS + BEYOND_SECONDS,
+        NODE_LIMIT_SECONDS,
     ),
     FaultKind(
-        Act.FREEZE, FaultTarget.FOLLOWER, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS
+        FaultAction.FREEZE,
+        FaultTarget.FOLLOWER,
+        NODE_LIMIT_SECONDS + BEYOND_SECONDS,
+        NODE_LIMIT_SECONDS,
     ),
-    FaultKind(Act.FREEZE, FaultTarget.BALANCER, FREEZE_SECONDS),
-    FaultKind(Act.CUT, FaultTarget.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
+    FaultKind(FaultAction.FREEZE, FaultTarget.BALANCER, FREEZE_SECONDS),
     FaultKind(
-        Act.CUT, FaultTarget.NODE_LINK, LINK_LIMIT_SECONDS + BEYOND_SECONDS, LINK_LIMIT_SECONDS
+        FaultAction.CUT, FaultTarget.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS
     ),
-    FaultKind(Act.CUT, FaultTarget.LINK, CUT_SECONDS),
-    FaultKind(Act.POWER, FaultTarget.EVERYTHING, RESTART_SECONDS),
+    FaultKind(
+        FaultAction.CUT,
+        FaultTarget.NODE_LINK,
+        LINK_LIMIT_SECONDS + BEYOND_SECONDS,
+        LINK_LIMIT_SECONDS,
+    ),
+    FaultKind(FaultAction.CUT, FaultTarget.LINK, CUT_SECONDS),
+    FaultKind(FaultAction.POWER, FaultTarget.EVERYTHING, RESTART_SECONDS),
 )
 
 
@@ -129,8 +140,8 @@ def kinds_of(
     A non-zero duration replaces the default for freezes or partitions. When the only node is
     frozen, deliveries may pause for any time (there is no gap limit).
     """
-    seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
-    alone = FaultKind(Act.FREEZE, FaultTarget.LEADER, FREEZE_SECONDS)
+    seconds = {FaultAction.FREEZE: freeze_seconds, FaultAction.CUT: cut_seconds}
+    alone = FaultKind(FaultAction.FREEZE, FaultTarget.LEADER, FREEZE_SECONDS)
     kinds = (
         alone if kind.name == alone.name and FaultTarget.FOLLOWER not in victims else kind
         for kind in KINDS

@@ -13,7 +13,7 @@ from typing import Final, Self
 from msgspec.structs import replace
 
 from admin.topology.apply import change
-from admin.topology.command import Options
+from admin.topology.command import ChangeOptions
 from bench.chaos.router import RouterUnderTest
 from bench.generator.processes import wait_until
 from bench.private_hub.hub import BenchHub
@@ -67,7 +67,7 @@ class PowerCuts:
             self._hub.config,
             self._hub.api,
             _with_new_rule,
-            Options("bench chaos"),
+            ChangeOptions("bench chaos"),
             say=lambda _: None,
         )
         self._confirmed_number = applied.version.number

@@ -11,15 +11,15 @@ from typing import Final
 from msgspec import Struct
 
 from bench.accounting.journal import NOWHERE, RecordKind, records
-from bench.chaos.faults import CUT_SECONDS, Act, FaultTarget
-from bench.chaos.result import Reported, Strike
+from bench.chaos.faults import CUT_SECONDS, FaultAction, FaultTarget
+from bench.chaos.result import InjectedFault, Reported
 from bench.failure import BenchFailure
 from bench.generator.processes import wait_until
 from router.observe.events import Action
 from router.settings.sections import WatchConfig
 from watch.api import MOST_EVENTS, Query, WatchClient
 from watch.asking import EventsError
-from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery, Period
+from watch.history.api import EpochPeriod, HistoryAnswer, HistoryClient, HistoryQuery
 from watch.history.calendar import day_of
 from watch.history.periods import Periods, between, seconds_of, within
 
@@ -29,7 +29,7 @@ STRIKING_SECONDS: Final = 2.0
 """How long a fault may take to strike all its victims."""
 
 
-class _Journey(Struct):
+class _JournaledMessage(Struct):
     """What the journals say of one message. Times are epoch seconds."""
 
     published_at: float = -inf
@@ -49,7 +49,7 @@ class ReportCheck:
         self._delivered_before = _delivered(self._settled())
 
     def finish(
-        self, journals: Iterable[Path], strikes: Sequence[Strike], load_began: float
+        self, journals: Iterable[Path], strikes: Sequence[InjectedFault], load_began: float
     ) -> tuple[Reported, list[str]]:
         """Return the report's figures, and a line for each that is untrue.
 
@@ -58,9 +58,9 @@ class ReportCheck:
         answer = self._settled()
         missing = self._periods(answer.missing, load_began)
         outages = self._periods(answer.hub_outages, load_began)
-        journeys = _journeys(journals, self._clients)
+        journaled = _journaled_messages(journals, self._clients)
         counted = self._traced_deliveries()
-        uncounted = {name: each for name, each in journeys.items() if name not in counted}
+        uncounted = {name: each for name, each in journaled.items() if name not in counted}
         reported = Reported(
             delivered=_delivered(answer) - self._delivered_before,
             uncounted=len(uncounted),
@@ -68,7 +68,7 @@ class ReportCheck:
             missing_seconds=seconds_of(missing),
             outage_seconds=seconds_of(outages),
         )
-        untrue = [*_untrue_counts(reported, counted, journeys)]
+        untrue = [*_untrue_counts(reported, counted, journaled)]
         if hidden := [
             name
             for name, each in uncounted.items()
@@ -99,7 +99,7 @@ class ReportCheck:
                 if event.action == Action.FORWARDED and event.at.timestamp() >= self._began
             )
 
-    def _periods(self, periods: Iterable[Period], since: float) -> Periods:
+    def _periods(self, periods: Iterable[EpochPeriod], since: float) -> Periods:
         return within(((each.since, each.until) for each in periods), since, time.time())
 
     def _settled(self) -> HistoryAnswer:
@@ -129,31 +129,37 @@ def _delivered(answer: HistoryAnswer) -> int:
     return sum(row.delivered for row in answer.rows)
 
 
-def _journeys(journals: Iterable[Path], senders: Sequence[str]) -> dict[str, _Journey]:
+def _journaled_messages(
+    journals: Iterable[Path], senders: Sequence[str]
+) -> dict[str, _JournaledMessage]:
     """Return the messages that have reached an inbox, by their ids."""
     offset_seconds = time.time() - time.monotonic()
-    journeys: dict[str, _Journey] = {}
+    journaled: dict[str, _JournaledMessage] = {}
     for record in chain.from_iterable(map(records, journals)):
         if record.client == NOWHERE:
             continue
-        journey = journeys.setdefault(f"{senders[record.client]}_{record.number}", _Journey())
+        arrivals = journaled.setdefault(
+            f"{senders[record.client]}_{record.number}", _JournaledMessage()
+        )
         at = offset_seconds + record.nanoseconds / 1e9
         if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT):
-            journey.published_at = at
+            arrivals.published_at = at
         elif record.kind == RecordKind.RECEIVED:
-            journey.arrived_at = min(at, journey.arrived_at)
-            journey.copies += 1
-    return {name: each for name, each in journeys.items() if each.copies}
+            arrivals.arrived_at = min(at, arrivals.arrived_at)
+            arrivals.copies += 1
+    return {name: each for name, each in journaled.items() if each.copies}
 
 
 def _untrue_counts(
-    reported: Reported, counted: Counter[str], journeys: Mapping[str, _Journey]
+    reported: Reported, counted: Counter[str], journaled: Mapping[str, _JournaledMessage]
 ) -> Iterator[str]:
     """Yield a line for each way in which the report counts what did not arrive."""
     if reported.delivered != counted.total():
         yield f"the report has {reported.delivered} deliveries, and the traces {counted.total()}"
     if invented := [
-        name for name, count in counted.items() if count > journeys.get(name, _Journey()).copies
+        name
+        for name, count in counted.items()
+        if count > journaled.get(name, _JournaledMessage()).copies
     ]:
         yield f"the report has more deliveries than arrivals for {_some(invented)}"
 
@@ -162,11 +168,11 @@ def _some(ids: Sequence[str]) -> str:
     return f"{len(ids)} of the messages, such as {ids[0]}"
 
 
-def _is_listed(strike: Strike, at: float, outages: Periods) -> bool:
+def _is_listed(strike: InjectedFault, at: float, outages: Periods) -> bool:
     """Return whether the outages cover a fault at an epoch time, if it must stop all routing."""
     kind = strike.kind
     is_cut_off = kind.victim is FaultTarget.LINK and kind.seconds >= CUT_SECONDS
-    if not (is_cut_off or kind.act is Act.POWER):
+    if not (is_cut_off or kind.act is FaultAction.POWER):
         return True
     since = at + STRIKING_SECONDS
     return not between(outages, since, max(at + kind.seconds, since + 1))

@@ -19,7 +19,7 @@ IN_HAND_MIN: Final = 50
 """A fault must hit at least this many messages in flight, or it is repeated."""
 
 
-class Strike(Struct, frozen=True, kw_only=True):
+class InjectedFault(Struct, frozen=True, kw_only=True):
     """The record of one injected fault. `at_seconds` counts from the start of the load."""
 
     at_seconds: float
@@ -59,7 +59,7 @@ class Strike(Struct, frozen=True, kw_only=True):
         return 0 < self.kind.gap_limit_seconds < self.client_gap_seconds
 
 
-def outages(strikes: Sequence[Strike]) -> Iterable[str]:
+def outages(strikes: Sequence[InjectedFault]) -> Iterable[str]:
     """Yield a line for each fault that stalled the hub, or from which a part did not recover.
 
     A client's long wait counts only if the fault itself lasted longer than the allowed wait.
@@ -101,7 +101,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     machine: Machine
     load_before: float
     kinds: tuple[FaultKind, ...]
-    strikes: tuple[Strike, ...]
+    strikes: tuple[InjectedFault, ...]
     verdict: LedgerResult
     untrue: tuple[str, ...] = ()
     """The errors found in the hub's state after power cuts, and in its report."""
@@ -157,7 +157,7 @@ TIMELINE_HEADING: Final = (
 )
 
 
-def timeline_row(strike: Strike) -> tuple[str, ...]:
+def timeline_row(strike: InjectedFault) -> tuple[str, ...]:
     """Format a fault as a row under `TIMELINE_HEADING`."""
     return (
         f"{strike.at_seconds:.1f}",

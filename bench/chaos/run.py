@@ -17,7 +17,7 @@ from bench.chaos.evidence import keep
 from bench.chaos.faults import FaultKind, ScheduledFault, schedule
 from bench.chaos.power import PowerCuts
 from bench.chaos.report import ReportCheck
-from bench.chaos.result import IN_HAND_MIN, Chaos, Strike, outages
+from bench.chaos.result import IN_HAND_MIN, Chaos, InjectedFault, outages
 from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
 from bench.chaos.victims import Victims
@@ -108,7 +108,7 @@ class ChaosRun:
         self._pairs = list(zip(clients[::2], clients[1::2], strict=False))
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
 
-    def run(self, struck: Callable[[Strike], None]) -> Chaos:
+    def run(self, struck: Callable[[InjectedFault], None]) -> Chaos:
         """Run the load under faults and return the result. `struck` is called after each fault."""
         load_before = load_average()
         started = time.strftime("%Y-%m-%dT%H:%M:%S%z")
@@ -162,8 +162,8 @@ class ChaosRun:
         return keep(self._cluster, self._folder, results, self._pairs)
 
     def _break_all(
-        self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
-    ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
+        self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[InjectedFault], None]
+    ) -> tuple[tuple[InjectedFault, ...], LedgerResult, float, float]:
         """Run the load under faults, and return what happened.
 
         The result has the injected faults, the ledger's counts, the offered rate and the duration.
@@ -182,7 +182,7 @@ class ChaosRun:
             strikes = []
             self._load_began = time.time()
             self._journals = load.journals
-            for strike in self._strikes(Striker(load, router, victims, rate)):
+            for strike in self._strikes(FaultInjector(load, router, victims, rate)):
                 strikes.append(strike)
                 struck(strike)
             offered = load.progress()
@@ -200,7 +200,7 @@ class ChaosRun:
             seconds,
         )
 
-    def _strikes(self, striker: Striker) -> Iterator[Strike]:
+    def _strikes(self, striker: FaultInjector) -> Iterator[InjectedFault]:
         """Inject faults and yield their records.
 
         Stop when the time is up and every kind has been injected, or when the hub or a node fails
@@ -224,7 +224,7 @@ class ChaosRun:
             tried.add(fault.kind.name)
 
 
-class Striker:
+class FaultInjector:
     """Injects faults under one load, one at a time."""
 
     def __init__(
@@ -237,7 +237,7 @@ class Striker:
         self._tail = Tail(load.journals)
         self._begun = time.monotonic_ns()
 
-    def strike(self, fault: ScheduledFault) -> Strike:
+    def strike(self, fault: ScheduledFault) -> InjectedFault:
         """Inject a fault, undo it even on an error, and wait for the hub and all its nodes."""
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)
@@ -263,7 +263,7 @@ class Striker:
             self._check_observable()
         whole_seconds = self._wait_whole(mended)
         gap, clients_gap = tail.gaps(began, ended - int(FLUSH_SECONDS * NANOSECONDS))
-        return Strike(
+        return InjectedFault(
             at_seconds=(began - self._begun) / NANOSECONDS,
             kind=fault.kind,
             who=aim.who,

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import psutil
 
-from bench.chaos.faults import Act, FaultTarget, ScheduledFault, victims_among
+from bench.chaos.faults import FaultAction, FaultTarget, ScheduledFault, victims_among
 from bench.chaos.power import PowerCuts
 from bench.chaos.router import RouterUnderTest
 from bench.private_hub.hub import BenchHub
@@ -22,7 +22,7 @@ from deploy.local.node import Node
 from router.names import HUB_PREFIXES
 
 
-class Aim(NamedTuple):
+class PreparedFault(NamedTuple):
     """A prepared fault: `strike` injects it, `mend` undoes it, and `check` runs after recovery."""
 
     who: str
@@ -76,7 +76,7 @@ class Victims:
         found = [(node, node.running_peers()) for node in self._cluster.nodes]
         return min(found, key=lambda each: len(each[1]))
 
-    def aim(self, fault: ScheduledFault) -> Aim:
+    def aim(self, fault: ScheduledFault) -> PreparedFault:
         """Find a fault's victim and prepare the fault.
 
         Preparing a power cut already changes the directory. Raises ManagementError if that fails,
@@ -94,10 +94,10 @@ class Victims:
             case FaultTarget.SUPERVISOR:
                 return _signalled(act, router.running.pid, router.start)
             case FaultTarget.LINK:
-                return _signalled(Act.FREEZE, router.relay_pid)
+                return _signalled(FaultAction.FREEZE, router.relay_pid)
             case FaultTarget.EVERYTHING:
                 self._power.prepare()
-                return Aim(
+                return PreparedFault(
                     "the site", self._power.cut, self._power.restore, self._power.check_directory
                 )
             case FaultTarget.NODES | FaultTarget.NODE_LINK:
@@ -108,7 +108,7 @@ class Victims:
             case FaultTarget.LEADER | FaultTarget.FOLLOWER as which:
                 return _struck(act, self._ranked()[-1 if which is FaultTarget.LEADER else 0])
 
-    def _cut(self, fault: ScheduledFault) -> Aim:
+    def _cut(self, fault: ScheduledFault) -> PreparedFault:
         nodes = self._cluster.nodes
         network = self._cluster.network
         assert network is not None  # victims_of
@@ -121,7 +121,7 @@ class Victims:
             for other in others[:1] if single else others:
                 network.partition(one.address, other.address)
 
-        return Aim(
+        return PreparedFault(
             f"{one.short_name} from {others[0].short_name}" if single else one.name,
             cut,
             network.heal,
@@ -135,8 +135,8 @@ class Victims:
 
 
 def _signalled(
-    act: Act, pid: int, start_again: Callable[[], None] = lambda: None, who: str = ""
-) -> Aim:
+    act: FaultAction, pid: int, start_again: Callable[[], None] = lambda: None, who: str = ""
+) -> PreparedFault:
     """Prepare to kill or freeze a process. Raises ProcessLookupError if it does not exist."""
     with _gone_as_lookup_error():
         victim = psutil.Process(pid)
@@ -146,15 +146,15 @@ def _signalled(
             victim.send_signal(number)
 
     def mend() -> None:
-        if act is Act.KILL:
+        if act is FaultAction.KILL:
             start_again()
         else:
             # The supervisor may have killed a frozen worker meanwhile.
             with contextlib.suppress(ProcessLookupError):
                 send(signal.SIGCONT)
 
-    number = signal.SIGKILL if act is Act.KILL else signal.SIGSTOP
-    return Aim(who or f"pid {pid}", lambda: send(number), mend)
+    number = signal.SIGKILL if act is FaultAction.KILL else signal.SIGSTOP
+    return PreparedFault(who or f"pid {pid}", lambda: send(number), mend)
 
 
 @contextlib.contextmanager
@@ -165,7 +165,7 @@ def _gone_as_lookup_error() -> Iterator[None]:
         raise ProcessLookupError(f"pid {error.pid} does not run") from None
 
 
-def _struck(act: Act, part: Node | Balancer) -> Aim:
+def _struck(act: FaultAction, part: Node | Balancer) -> PreparedFault:
     found = part.processes()
     if not found:
         raise ProcessLookupError(f"{part.name} does not run")

@@ -44,7 +44,7 @@ LEDGER_SECONDS: Final = 0.5
 """The pause between two readings of the journals, each of which walks over all publishes."""
 
 
-class Progress(NamedTuple):
+class LoadProgress(NamedTuple):
     """The counts of a running load, which are a fraction of a second old."""
 
     published: int
@@ -265,10 +265,10 @@ class LoadRun:
             if process is not None:
                 process.check()
 
-    def progress(self) -> Progress:
+    def progress(self) -> LoadProgress:
         """Return the current counts. Raises LoadError if a load process has failed."""
         sent, read = (self._counts(process) for process in (self._sending, self._reading))
-        return Progress(
+        return LoadProgress(
             published=sent["published"],
             confirmed=sent["confirmed"],
             received=read["received"],

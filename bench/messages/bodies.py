@@ -17,7 +17,7 @@ import orjson
 from msgspec import Struct
 from msgspec.structs import replace
 
-from bench.messages.templates import Sample, fill, grow, load_samples
+from bench.messages.templates import SampleFile, fill, grow, load_samples
 from router.conversions.convert import Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
@@ -218,7 +218,7 @@ def _converted(templates: Iterable[Template], pack: str) -> tuple[Template, ...]
 
 
 def _distinct(
-    sample: Sample, started: float, chance: Random, seen: set[bytes], size_bytes: int
+    sample: SampleFile, started: float, chance: Random, seen: set[bytes], size_bytes: int
 ) -> Template:
     while True:
         offset_hours = chance.choice((0, 1, 2))
@@ -240,7 +240,9 @@ def _date(epoch_seconds: int, offset_hours: int) -> str:
     ).isoformat()
 
 
-def _document(sample: Sample, started: int, offset_hours: int, chance: Random) -> dict[str, Any]:
+def _document(
+    sample: SampleFile, started: int, offset_hours: int, chance: Random
+) -> dict[str, Any]:
     sent = _date(started, offset_hours)
     kind = fill(sample.kind, chance)
     header: dict[str, Any] = {}

@@ -166,7 +166,7 @@ NUMBERS: Final[Mapping[str, Callable[[Random], float]]] = {
 _PLACE: Final = re.compile(r"\{([^{}]+)\}")
 
 
-class Sample(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class SampleFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One sample file. `header` says whether the message carries the header fields (RC-DE)."""
 
     model: str
@@ -175,12 +175,12 @@ class Sample(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     message: dict[str, Any]
 
 
-def load_samples() -> dict[str, Sample]:
+def load_samples() -> dict[str, SampleFile]:
     """Load all samples, by file name without suffix. Raises ValueError for an invalid file."""
     samples = {}
     for path in sorted(SAMPLES.glob("*.json")):
         try:
-            samples[path.stem] = msgspec.json.decode(path.read_bytes(), type=Sample)
+            samples[path.stem] = msgspec.json.decode(path.read_bytes(), type=SampleFile)
         except msgspec.DecodeError as error:
             raise ValueError(f"{path.name}: {error}") from error
     return samples

@@ -28,7 +28,7 @@ from storage.database import transaction
 from watch.history import days
 from watch.history.calendar import day_of, end_of, start_of
 from watch.history.copies import Copy
-from watch.history.coverage import Batch
+from watch.history.coverage import BatchTimes
 from watch.history.vocabulary import Vocabulary
 from watch.process.run import ROUND_SECONDS, TRIM_SECONDS, least_rest_seconds
 from watch.process.store import Store
@@ -142,7 +142,7 @@ def counting_share(file: Path, content: Content) -> float:
             at = began + seconds
             chosen = chance.choices(all_routes, k=MESSAGES_PER_SECOND // BATCHES_PER_SECOND)
             events = [_delivery(at, *route) for route in chosen]
-            batch = Batch(Stamp("hub/0.a", number, seconds, seconds), at, seconds, (at,))
+            batch = BatchTimes(Stamp("hub/0.a", number, seconds, seconds), at, seconds, (at,))
             before = time.process_time()
             with store.history.changed_coverage() as coverage:
                 tally = store.tally(vocabulary)

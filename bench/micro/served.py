@@ -11,7 +11,7 @@ from typing import Final
 from deploy.local.hubex_process import HUBEX
 from router.core.directory.version import Content
 from router.status.http import HttpServer
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import REQUEST_SECONDS, WatchPages
 
 ROUNDS: Final = 3
@@ -41,7 +41,7 @@ def served(
             raise SystemExit(done.stderr)
         return time.monotonic() - began, done.stdout or ""
 
-    findings = Findings()
+    findings = WatchFindings()
     findings.content = content
     server.serve(WatchPages(findings, file).routes())
     try:

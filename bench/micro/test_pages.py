@@ -27,7 +27,7 @@ from router.core.directory.version import Version, next_version
 from router.observe.events import MessageEvent
 from router.settings.config import Config, load_config
 from watch.history.calendar import day_of
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.server import application
 from web.shared.access import Access
 
@@ -69,12 +69,12 @@ class Visitor(Struct):
 
 
 def fill_sandbox(file: Path, count: int) -> MessageEvent:
-    """Store `count` events in the pages' history, and return the guest's only message."""
+    """Store `count` events in the pages' message store, and return the guest's only message."""
     events = list(traces.make_events(count))
     first = events[0]
     first.vhost = nation.VHOST
     first.client = first.sender = nation.GUEST
-    with closing(History(file)) as store:
+    with closing(MessageStore(file)) as store:
         store.take(events)
     return first
 

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from bench.accounting.latency import merged, summarize
-from bench.reports.benchmark_result import FASTSTREAM, NULL, ROUTER, Options, Result
+from bench.reports.benchmark_result import FASTSTREAM, NULL, ROUTER, Result, RunOptions
 from bench.reports.tables import markdown_table
 
 REALISTIC: Final = "realistic"
@@ -24,7 +24,7 @@ HEADING: Final = (
 LABELS: Final = {ROUTER: "hubex", FASTSTREAM: "FastStream", NULL: "the limit"}
 
 
-class Comparison(NamedTuple):
+class ForwarderComparison(NamedTuple):
     """The results of all forwarders for one kind of traffic.
 
     `drains` measures throughput by draining a backlog, and `load` measures latency at a fixed rate.
@@ -35,12 +35,12 @@ class Comparison(NamedTuple):
     load: Result
 
 
-def as_load(options: Options, rate: float, seconds: float) -> Options:
+def as_load(options: RunOptions, rate: float, seconds: float) -> RunOptions:
     """Return the options of one round of the same traffic at `rate` messages a second."""
     return replace(options, messages=0, run_up=0, rounds=1, live=True, rate=rate, seconds=seconds)
 
 
-def markdown(comparisons: Sequence[Comparison]) -> Iterable[str]:
+def markdown(comparisons: Sequence[ForwarderComparison]) -> Iterable[str]:
     """Return the lines of a table with a row for each kind of traffic and forwarder.
 
     Throughput and CPU time are medians over the drains. Lost and reordered messages are summed over
@@ -54,7 +54,7 @@ def markdown(comparisons: Sequence[Comparison]) -> Iterable[str]:
     return markdown_table(HEADING, rows)
 
 
-def _cells(comparison: Comparison, forwarder: str) -> tuple[str, ...]:
+def _cells(comparison: ForwarderComparison, forwarder: str) -> tuple[str, ...]:
     traffic, drains, load = comparison
     rate = drains.spread(forwarder, lambda each: each.rate).median
     cpu_us = drains.spread(forwarder, lambda each: each.cpu_us).median

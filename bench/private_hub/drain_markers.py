@@ -37,7 +37,7 @@ NUMBERS_PER_SECOND: Final = 1_000_000
 """Markers are numbered by the clock, which gives them fewer digits than the load's messages."""
 
 
-class Moment(NamedTuple):
+class CpuReading(NamedTuple):
     """A monotonic time, and the CPU time used until then."""
 
     seconds: float
@@ -58,8 +58,8 @@ class Drain(NamedTuple):
     `run_up_left` counts the run-up messages and markers that arrived in between.
     """
 
-    begin: Moment
-    end: Moment
+    begin: CpuReading
+    end: CpuReading
     run_up_left: int
 
 
@@ -90,9 +90,9 @@ class Markers:
         self._fronts: set[str] = set()
         self._backs: set[str] = set()
         self._arrived = self._arrived_before = 0
-        self._begin: Moment | None = None
-        self._end: Moment | None = None
-        self._now: Callable[[], Moment]
+        self._begin: CpuReading | None = None
+        self._end: CpuReading | None = None
+        self._now: Callable[[], CpuReading]
         self._done = asyncio.Event()
         self._lost = ""
 
@@ -158,7 +158,7 @@ class Markers:
     async def watch(
         self,
         begin: Callable[[], None],
-        now: Callable[[], Moment],
+        now: Callable[[], CpuReading],
         check: Callable[[], None],
         seconds: float,
     ) -> Drain:

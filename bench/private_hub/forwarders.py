@@ -15,7 +15,7 @@ from bench.generator.jobs import ForwardJob, SenderRoute
 from bench.generator.processes import STOP, ChildProcess, wait_until
 from bench.messages.bodies import PACK
 from bench.private_hub.hub import BenchHub
-from bench.reports.benchmark_result import FASTSTREAM, NULL, ROUTER, SHOVEL, Options
+from bench.reports.benchmark_result import FASTSTREAM, NULL, ROUTER, SHOVEL, RunOptions
 from bench.resource_usage import cpu_seconds, peak_rss_bytes, tree
 from deploy.local.hubex_process import HubexProcess
 from deploy.local.ports import free_base_port
@@ -97,7 +97,9 @@ class RouterForwarder(Forwarder):
 
     routes_by_key = False
 
-    def __init__(self, hub: BenchHub, folder: Path, options: Options, name: str = ROUTER) -> None:
+    def __init__(
+        self, hub: BenchHub, folder: Path, options: RunOptions, name: str = ROUTER
+    ) -> None:
         self._hub = hub
         self._folder = folder
         self.name = name

@@ -21,7 +21,7 @@ from bench.generator.jobs import ring, routes_of
 from bench.generator.load_run import LoadRun, wait_idle
 from bench.messages.bodies import Bodies, parse_mix
 from bench.private_hub.cpu_limit import precise_cpu_seconds
-from bench.private_hub.drain_markers import Markers, Moment, with_own_key
+from bench.private_hub.drain_markers import CpuReading, Markers, with_own_key
 from bench.private_hub.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
 from bench.private_hub.hub import (
     DEFAULT_INBOX_MAX_BYTES,
@@ -31,7 +31,7 @@ from bench.private_hub.hub import (
     make_clients,
     with_older_recipients,
 )
-from bench.reports.benchmark_result import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
+from bench.reports.benchmark_result import RIVALS, ROUTER, UNCONVERTED, Result, Round, RunOptions
 from bench.resource_usage import cpu_seconds, describe_machine, load_average, yardstick_us
 from deploy.local import LocalCluster
 from router.broker.management import ManagementError
@@ -68,7 +68,7 @@ class Bench:
     retried.
     """
 
-    def __init__(self, cluster: LocalCluster, folder: Path, options: Options, say: Say) -> None:
+    def __init__(self, cluster: LocalCluster, folder: Path, options: RunOptions, say: Say) -> None:
         self.folder = folder
         self.options = options
         self.so_far: list[Result] = []
@@ -108,7 +108,7 @@ class Bench:
 
     def run_each(
         self,
-        variants: Iterable[Options],
+        variants: Iterable[RunOptions],
         finished: Finished,
         command: str,
     ) -> tuple[Result, ...]:
@@ -254,7 +254,7 @@ class Bench:
             forwarder, count=0 if options.seconds else options.planned, rate=options.rate
         ) as load:
 
-            def until(doing: str, seconds: float, arrivals: int) -> Moment:
+            def until(doing: str, seconds: float, arrivals: int) -> CpuReading:
                 """Wait for `seconds`, or in a fixed-size load for `arrivals` messages.
 
                 The wait for messages also ends if none arrives for `STALL_SECONDS`.
@@ -326,11 +326,11 @@ class Bench:
 
         return say
 
-    def _moment(self, forwarder: Forwarder) -> Moment:
+    def _moment(self, forwarder: Forwarder) -> CpuReading:
         """Return the current time and the CPU time used so far by the broker and the forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
         workers = {pid: precise_cpu_seconds(pid) for pid in forwarder.worker_pids()}
-        return Moment(time.monotonic(), broker, forwarder.cpu_seconds(), workers)
+        return CpuReading(time.monotonic(), broker, forwarder.cpu_seconds(), workers)
 
     def _yardstick_us(self) -> float:
         return yardstick_us(self._body(1))
@@ -347,7 +347,7 @@ def _start(forwarder: Forwarder) -> float:
     return time.monotonic() - begun
 
 
-def _used(begin: Moment, end: Moment) -> dict[str, Any]:
+def _used(begin: CpuReading, end: CpuReading) -> dict[str, Any]:
     """Return the wall time and the CPU times between two moments."""
     return {
         "seconds": end.seconds - begin.seconds,

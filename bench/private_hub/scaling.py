@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from bench.private_hub.cpu_limit import cpu_limit
 from bench.private_hub.forwarders import RouterForwarder
 from bench.private_hub.rounds import Bench, Finished, Say
-from bench.reports.benchmark_result import MICRO, ROUTER, Options, Result, ResultSet, Round
+from bench.reports.benchmark_result import MICRO, ROUTER, Result, ResultSet, Round, RunOptions
 from bench.reports.charts import Axis, Line, Point, chart
 from bench.reports.tables import markdown_table
 from deploy.local import LocalCluster
@@ -40,7 +40,9 @@ HEADING: Final = (
 )
 
 
-def load_for(options: Options, routers: int, dominant_share: float, seconds: float) -> Options:
+def load_for(
+    options: RunOptions, routers: int, dominant_share: float, seconds: float
+) -> RunOptions:
     """Return the options of a load that keeps the busiest of `routers` at work about `seconds`."""
     busiest_share = dominant_share + (1 - dominant_share) / routers
     messages = ASSUMED_RATE_PER_CORE * options.worker_cores * seconds / busiest_share
@@ -58,7 +60,7 @@ def load_for(options: Options, routers: int, dominant_share: float, seconds: flo
 def measure_scaling(
     cluster: LocalCluster,
     folder: Path,
-    options: Options,
+    options: RunOptions,
     *,
     router_counts: Sequence[int],
     seconds: float,
@@ -67,7 +69,7 @@ def measure_scaling(
 ) -> ResultSet:
     """Measure each kind of traffic with each number of routers, `options.rounds` times."""
     counts = sorted(set(router_counts))
-    rounds: dict[Options, list[Round]] = {
+    rounds: dict[RunOptions, list[Round]] = {
         load_for(options, count, share, seconds): [] for share, count in product(TRAFFIC, counts)
     }
 
@@ -95,8 +97,8 @@ def measure_scaling(
 
 
 def _on_new_routers(
-    bench: Bench, number: int, loads: Sequence[Options]
-) -> list[tuple[Options, Round]]:
+    bench: Bench, number: int, loads: Sequence[RunOptions]
+) -> list[tuple[RunOptions, Round]]:
     """Start routers, let them share out the queues, and measure each load under the CPU limit."""
     measured = []
     with RouterForwarder(bench.hub, bench.folder, loads[0]) as routers:

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from bench.failure import BenchFailure, describe
 from bench.private_hub.forwarders import RouterForwarder
 from bench.private_hub.rounds import Bench, Finished, Say
-from bench.reports.benchmark_result import Options, Result, ResultFile, Round
+from bench.reports.benchmark_result import Result, ResultFile, Round, RunOptions
 from bench.resource_usage import tree
 from deploy.local import LocalCluster
 from router.settings.sections import MIB
@@ -55,7 +55,7 @@ class Soak(ResultFile, frozen=True, kw_only=True):
 def soak(
     cluster: LocalCluster,
     folder: Path,
-    options: Options,
+    options: RunOptions,
     seconds: float,
     say: Say,
     finished: Finished,

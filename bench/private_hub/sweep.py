@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from bench.private_hub.rounds import Bench, Finished, Say
-from bench.reports.benchmark_result import ROUTER, Options, Result, ResultSet
+from bench.reports.benchmark_result import ROUTER, Result, ResultSet, RunOptions
 from bench.reports.tables import markdown_table
 from deploy.local import LocalCluster
 from router.settings.sections import MIB
@@ -27,8 +27,8 @@ HEADING: Final = (
 
 
 def combinations(
-    options: Options, workers: Sequence[int], prefetch: Sequence[int]
-) -> list[Options]:
+    options: RunOptions, workers: Sequence[int], prefetch: Sequence[int]
+) -> list[RunOptions]:
     """Return the options for each combination of a worker count and a prefetch."""
     return [
         replace(options, workers=count, prefetch=window)
@@ -39,7 +39,7 @@ def combinations(
 def sweep(
     cluster: LocalCluster,
     folder: Path,
-    points: Sequence[Options],
+    points: Sequence[RunOptions],
     say: Say,
     finished: Finished,
 ) -> ResultSet:

@@ -36,7 +36,7 @@ MICRO: Final = 1e6
 DEFAULT_PREFETCH: Final = WorkersConfig().prefetch
 
 
-class Options(Struct, frozen=True, kw_only=True):
+class RunOptions(Struct, frozen=True, kw_only=True):
     """The options of a run, which drains a backlog or, with `live`, loads a running forwarder."""
 
     messages: int = 0
@@ -148,7 +148,7 @@ class ResultFile(Struct, frozen=True, kw_only=True):
 class Result(ResultFile, frozen=True, kw_only=True):
     """The rounds of one run."""
 
-    options: Options
+    options: RunOptions
     body_bytes_mean: float
     machine: Machine
     load_before: float

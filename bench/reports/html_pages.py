@@ -10,7 +10,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from bench.accounting.latency import PERCENTILES, Latency, merged
 from bench.accounting.ledger import FAULTS
 from bench.reports.charts import Axis, Line, Point, chart, grouped
-from bench.reports.load_test_result import Bound, LoadResult, Sample, Step
+from bench.reports.load_test_result import Bottleneck, LoadResult, RateStep, Sample
 
 STEPS_PER_HALVING: Final = 5
 POINTS_MAX: Final = 600
@@ -18,10 +18,10 @@ POINTS_MAX: Final = 600
 LATENCY_AXIS: Final = Axis("milliseconds", is_logarithmic=True)
 TIME_AXIS: Final = Axis("seconds since the start")
 WHY_NOT_HELD: Final = {
-    Bound.NONE: "interrupted",
-    Bound.HUB: "the hub, or the network to it, missed the limit",
-    Bound.GENERATOR: "bound by the generator's CPU, not by the hub",
-    Bound.LOGIN: "bound by the limit on one login, not by the hub's capacity",
+    Bottleneck.NONE: "interrupted",
+    Bottleneck.HUB: "the hub, or the network to it, missed the limit",
+    Bottleneck.GENERATOR: "bound by the generator's CPU, not by the hub",
+    Bottleneck.LOGIN: "bound by the limit on one login, not by the hub's capacity",
 }
 LEDGER_LABELS: Final = {
     "published": "Sent",
@@ -122,7 +122,7 @@ def _charts(result: LoadResult) -> dict[str, str]:
     }
 
 
-def _against_rate(name: str, percentile: str, steps: Sequence[Step]) -> Line:
+def _against_rate(name: str, percentile: str, steps: Sequence[RateStep]) -> Line:
     points = [
         (step.rate, step.latency.percentiles_ms[percentile]) for step in steps if step.latency
     ]

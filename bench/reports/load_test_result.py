@@ -13,7 +13,7 @@ from bench.reports.benchmark_result import ResultFile
 from bench.resource_usage import Machine
 
 
-class Bound(StrEnum):
+class Bottleneck(StrEnum):
     """What kept a step from holding. Only `HUB` says something about the hub's capacity."""
 
     NONE = "none"
@@ -25,7 +25,7 @@ class Bound(StrEnum):
     """The hub's limit on what one login or one client may do."""
 
 
-class Step(Struct, frozen=True, kw_only=True):
+class RateStep(Struct, frozen=True, kw_only=True):
     """The messages that were due while one rate was asked for."""
 
     rate: float
@@ -40,7 +40,7 @@ class Step(Struct, frozen=True, kw_only=True):
     """The latency of the messages that arrived, or None if none did."""
     held: bool
     """Whether the step ran to its end, and 99 % of its messages arrived within the limit."""
-    bound: Bound
+    bound: Bottleneck
     """`NONE` for a step that held, or that was interrupted."""
     generator_cpu_share: float
     """The share of the time in which the generator's busiest process ran or waited for a core."""
@@ -88,8 +88,8 @@ class LoadResult(ResultFile, frozen=True, kw_only=True):
     interrupted: bool
     highest_held_rate: float
     """0 if no step held."""
-    bound: Bound
-    steps: tuple[Step, ...]
+    bound: Bottleneck
+    steps: tuple[RateStep, ...]
     samples: tuple[Sample, ...]
     ledger: LedgerResult
     """Its `lost` leaves out the messages of `not_arrived`."""

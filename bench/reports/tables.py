@@ -5,7 +5,14 @@ from pathlib import Path
 from typing import Final
 
 from bench.accounting.latency import PERCENTILES, by_name
-from bench.reports.benchmark_result import FORWARDERS, ROUTER, UNCONVERTED, Options, Result, Round
+from bench.reports.benchmark_result import (
+    FORWARDERS,
+    ROUTER,
+    UNCONVERTED,
+    Result,
+    Round,
+    RunOptions,
+)
 from bench.reports.html_pages import percentile_page
 from router.settings.sections import MIB
 
@@ -76,7 +83,7 @@ def markdown_table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> Ite
         yield f"| {' | '.join(cells)} |"
 
 
-def _amount(options: Options) -> str:
+def _amount(options: RunOptions) -> str:
     amount = f"{options.seconds:g} s" if options.seconds else f"{options.messages} messages"
     if not options.live:
         return f"a backlog of {amount}"

@@ -22,11 +22,11 @@ from bench.generator.load_run import LoadRun
 from bench.generator.processes import ABANDON_STEP, STATUS_SECONDS, STOP
 from bench.messages.bodies import Bodies, parse_mix
 from bench.realistic_mix import XML_WRITERS_SHARE
-from bench.reports.load_test_result import Bound, Circumstances, LoadResult, Sample, Step
+from bench.reports.load_test_result import Bottleneck, Circumstances, LoadResult, RateStep, Sample
 from bench.resource_usage import busy_seconds, describe_machine
 from bench.running_hub.clients import in_pairs
 from bench.running_hub.discovery import claim_inboxes
-from bench.running_hub.timeline import Phase, Timeline
+from bench.running_hub.timeline import LoadPhase, LoadTimeline
 from bench.running_hub.verdict import (
     bound_of_miss,
     count_unserved,
@@ -54,7 +54,7 @@ PREFETCH: Final = 100
 """With this prefetch, the broker's guard has no reason to disconnect the bench's login."""
 
 
-class Plan(Struct, frozen=True, kw_only=True):
+class LoadPlan(Struct, frozen=True, kw_only=True):
     """What to send, and how to judge it. Raises ValueError for an endless load or a wrong mix."""
 
     rates: tuple[float, ...]
@@ -83,9 +83,9 @@ class Plan(Struct, frozen=True, kw_only=True):
 class _PlayedStep(NamedTuple):
     """What is known when a step ends. Its late messages are added to `phase` afterwards."""
 
-    phase: Phase
+    phase: LoadPhase
     held: bool
-    bound: Bound
+    bound: Bottleneck
     cpu_share: float
 
 
@@ -96,7 +96,7 @@ class LoadTest:
         self,
         address: Address,
         clients: Sequence[Client],
-        plan: Plan,
+        plan: LoadPlan,
         folder: Path,
         show: Callable[[Sample], None],
     ) -> None:
@@ -104,7 +104,7 @@ class LoadTest:
         self._pairs = in_pairs(clients)
         self._plan = plan
         self._show = show
-        self._timeline = Timeline(plan.p99_limit_ms)
+        self._timeline = LoadTimeline(plan.p99_limit_ms)
         self._played: list[_PlayedStep] = []
         self._is_interrupted = False
         self._is_step_abandoned = False
@@ -192,7 +192,7 @@ class LoadTest:
                 )
         return ""
 
-    def _probe(self) -> Phase:
+    def _probe(self) -> LoadPhase:
         """Send probes and wait for them, longer while an earlier run's backlog is ahead of them."""
         sending, reading = self._load.processes
         probes = self._send_probes()
@@ -209,7 +209,7 @@ class LoadTest:
                 break
         return probes
 
-    def _send_probes(self) -> Phase:
+    def _send_probes(self) -> LoadPhase:
         sending, _ = self._load.processes
         planned = len(self._pairs) * sending.counts["models"]
         probes = self._timeline.begin(time.monotonic_ns(), 0.0, planned)
@@ -239,7 +239,7 @@ class LoadTest:
             self._observe(limit_ms / 1000 + 2 * STATUS_SECONDS, until=lambda: phase.is_complete)
         held = phase.is_timely and not self._is_step_abandoned
         if held or self._is_interrupted:
-            return _PlayedStep(phase, held, Bound.NONE, cpu_share)
+            return _PlayedStep(phase, held, Bottleneck.NONE, cpu_share)
         bound = bound_of_miss(
             cpu_share=cpu_share,
             stall_ms=1000 * max(process.longest_stall_seconds for process in processes),
@@ -301,7 +301,7 @@ class LoadTest:
         time.sleep(LAST_SECONDS)
         return can_tell and have_probes_arrived
 
-    def _probe_again(self, ended_ns: int) -> Phase:
+    def _probe_again(self, ended_ns: int) -> LoadPhase:
         """Try each route after the load, which ended at `ended_ns`.
 
         The ledger does not show a dead broker, which confirms nothing and so owes nothing. The
@@ -372,9 +372,9 @@ class LoadTest:
             circumstances=self._circumstances(),
         )
 
-    def _step(self, played: _PlayedStep) -> Step:
+    def _step(self, played: _PlayedStep) -> RateStep:
         phase = played.phase
-        return Step(
+        return RateStep(
             rate=phase.rate,
             start_seconds=round((phase.begin_ns - self._timeline.origin_ns) / 1e9, 2),
             seconds=round(phase.planned / phase.rate, 2),

@@ -16,7 +16,7 @@ from bench.reports.load_test_result import Sample
 TIMELY_SHARE: Final = 0.99
 
 
-class Phase:
+class LoadPhase:
     """The messages of one step, or, with a rate of 0, of one round of probes."""
 
     def __init__(self, begin_ns: int, rate: float, planned: int) -> None:
@@ -47,11 +47,11 @@ class Phase:
         return self.timely >= TIMELY_SHARE * self.planned
 
 
-class Timeline:
+class LoadTimeline:
     """Sorts the journals' records into phases, and into samples over time."""
 
     def __init__(self, limit_ms: float) -> None:
-        self.phases: list[Phase] = []
+        self.phases: list[LoadPhase] = []
         self.samples: list[Sample] = []
         self.origin_ns = 0
         """When the first step began, or 0 before that."""
@@ -62,17 +62,17 @@ class Timeline:
         self._limit_us = limit_ms * 1000
         self._due_ns: dict[tuple[int, int], int] = {}
         """When each publish under way was due, by its client and number."""
-        self._under_way: dict[tuple[int, int], Phase] = {}
+        self._under_way: dict[tuple[int, int], LoadPhase] = {}
         """The phase of each message under way, by its client and the time when it was due."""
         self._sent = 0
         self._latencies_us: list[int] = []
 
-    def begin(self, now_ns: int, rate: float, planned: int) -> Phase:
+    def begin(self, now_ns: int, rate: float, planned: int) -> LoadPhase:
         """Begin a phase, to which the messages belong that are due from now on."""
         if rate and not self.origin_ns:
             self.origin_ns = self.sampled_ns = now_ns
         self.senders_heard.clear()
-        self.phases.append(Phase(now_ns, rate, planned))
+        self.phases.append(LoadPhase(now_ns, rate, planned))
         return self.phases[-1]
 
     def add(self, found: Iterable[Record]) -> None:

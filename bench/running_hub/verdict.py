@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from bench.accounting.ledger import DEAD_LETTERED, FAULTS, LedgerResult
-from bench.reports.load_test_result import Bound, Step
+from bench.reports.load_test_result import Bottleneck, RateStep
 
 BUSY_SHARE: Final = 0.85
 """A process that runs or waits for a core for this share of the time builds up its own queues."""
@@ -21,20 +21,24 @@ _FAULT_WORDS: Final = {
     "strangers": "of unknown origin",
 }
 _MISSES: Final = {
-    Bound.HUB: "the hub, or the network to it, missed the limit",
-    Bound.GENERATOR: "the generator's own CPU was the bound, so the hub's capacity is not known",
-    Bound.LOGIN: (
+    Bottleneck.HUB: "the hub, or the network to it, missed the limit",
+    Bottleneck.GENERATOR: (
+        "the generator's own CPU was the bound, so the hub's capacity is not known"
+    ),
+    Bottleneck.LOGIN: (
         "the hub's limit on one login (its connections or its quota) was the bound, "
         "so the hub's capacity is not known"
     ),
 }
 
 
-def bound_of_miss(*, cpu_share: float, stall_ms: float, p99_ms: float, is_limited: bool) -> Bound:
+def bound_of_miss(
+    *, cpu_share: float, stall_ms: float, p99_ms: float, is_limited: bool
+) -> Bottleneck:
     """Say why a step was missed. `stall_ms` is the longest time that the generator stood still."""
     if cpu_share >= BUSY_SHARE or stall_ms >= p99_ms / 2:
-        return Bound.GENERATOR
-    return Bound.LOGIN if is_limited else Bound.HUB
+        return Bottleneck.GENERATOR
+    return Bottleneck.LOGIN if is_limited else Bottleneck.HUB
 
 
 def failures(ledger: LedgerResult, not_arrived: int, is_interrupted: bool) -> list[str]:
@@ -46,7 +50,7 @@ def failures(ledger: LedgerResult, not_arrived: int, is_interrupted: bool) -> li
     return [f"{count} {words}" for words, count in counts.items() if count]
 
 
-def highest_held_rate(steps: Sequence[Step]) -> float:
+def highest_held_rate(steps: Sequence[RateStep]) -> float:
     return max((step.rate for step in steps if step.held), default=0.0)
 
 
@@ -62,7 +66,7 @@ def count_unserved(vhosts: Sequence[str], served: set[int], is_at_connection_lim
 
 
 def verdict(
-    steps: Sequence[Step],
+    steps: Sequence[RateStep],
     ledger: LedgerResult,
     not_arrived: int,
     limit_ms: float,
@@ -90,7 +94,7 @@ def verdict(
         clauses = [f"The hub carried {held_rate:g} messages a second {limit}"]
     else:
         clauses = [f"No rate was shown to hold {limit}"]
-    if last.bound is not Bound.NONE:
+    if last.bound is not Bottleneck.NONE:
         clauses.append(f"at {last.rate:g} a second {_MISSES[last.bound]}")
     if is_interrupted:
         clauses.append("the run was interrupted")

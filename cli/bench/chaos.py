@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from bench.chaos.faults import kinds_of
-from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
+from bench.chaos.result import TIMELINE_HEADING, InjectedFault, timeline_row
 from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
@@ -59,7 +59,7 @@ def chaos(
         fail(f"bench chaos: --nodes is 1 or {NODES}")
     with private_broker("chaos", shape=_chaos_shape(nodes)) as (cluster, folder, console):
 
-        def struck(strike: Strike) -> None:
+        def struck(strike: InjectedFault) -> None:
             console.clear()
             say("  ".join(filter(None, timeline_row(strike))))
 

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from bench.private_hub.compare import PLAIN, REALISTIC, Comparison, as_load
+from bench.private_hub.compare import PLAIN, REALISTIC, ForwarderComparison, as_load
 from bench.private_hub.compare import markdown as comparison_table
 from bench.private_hub.rounds import Bench
 from bench.realistic_mix import with_realistic_mix
@@ -13,8 +13,8 @@ from bench.reports.benchmark_result import (
     FASTSTREAM,
     FORWARDERS,
     ROUTER,
-    Options,
     ResultSet,
+    RunOptions,
     write,
 )
 from bench.reports.tables import round_tables, summary, write_page
@@ -51,7 +51,7 @@ def compare(
         fail(f"bench compare: there is no {', '.join(unknown)}; there are {', '.join(FORWARDERS)}")
     if FASTSTREAM in chosen and find_spec("faststream") is None:
         fail("bench compare: FastStream is not installed: install requirements/dev.lock")
-    plain = Options(
+    plain = RunOptions(
         messages=messages,
         run_up=messages // 10,
         rounds=rounds,
@@ -77,8 +77,8 @@ def compare(
 
 
 def _compare_on(
-    traffic: str, options: Options, rate: float, seconds: float, benches: list[Bench]
-) -> Comparison:
+    traffic: str, options: RunOptions, rate: float, seconds: float, benches: list[Bench]
+) -> ForwarderComparison:
     """Start a broker for one kind of traffic, and measure a backlog and a steady load on it."""
     with private_broker("compare", cluster_shape("compare", options)) as (broker, folder, console):
         say(f"{traffic} traffic", err=True)
@@ -86,4 +86,4 @@ def _compare_on(
         bench = Bench(broker, folder, options, console)
         benches.append(bench)
         drains, load = bench.run_each(variants, console.finished, "compare")
-    return Comparison(traffic, drains, load)
+    return ForwarderComparison(traffic, drains, load)

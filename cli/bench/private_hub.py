@@ -6,8 +6,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.reports.benchmark_result import (
-    Options,
     Round,
+    RunOptions,
 )
 from cli.bench.outcome import EXPECTED_ERRORS, reporting_own_failure
 from cli.parts.fail import fail, failing, when_terminated
@@ -64,7 +64,7 @@ def private_broker(
         yield cluster, folder, Console(bar)
 
 
-def cluster_shape(command: str, options: Options) -> Shape:
+def cluster_shape(command: str, options: RunOptions) -> Shape:
     """Return the shape of the cluster that the options ask for, or end the command."""
     if options.nodes not in (1, NODES):
         fail(f"bench {command}: --nodes is 1 or {NODES}")

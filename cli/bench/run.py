@@ -13,11 +13,11 @@ from bench.reports.benchmark_result import (
     SHOVEL,
     SHOVEL_TCP,
     UNCONVERTED,
-    Options,
+    RunOptions,
     write,
 )
 from bench.reports.tables import round_tables, summary, write_page
-from bench.running_hub.load_test import Plan
+from bench.running_hub.load_test import LoadPlan
 from cli.bench import running_hub
 from cli.bench.options import DEFAULT_RESULTS, Nodes, Results
 from cli.bench.outcome import (
@@ -137,7 +137,7 @@ def run(
     all_rates = running_hub.parse_rates(rates)
     if hub:
         with failing(*EXPECTED_ERRORS, prefix="bench run: "), reporting_own_failure("run"):
-            plan = Plan(
+            plan = LoadPlan(
                 rates=all_rates,
                 step_seconds=seconds,
                 p99_limit_ms=p99_ms,
@@ -178,7 +178,7 @@ def run(
     except ValueError as error:
         fail(f"bench run: {error}")
     messages = messages or (0 if seconds else DEFAULT_MESSAGES)
-    options = Options(
+    options = RunOptions(
         messages=messages,
         run_up=messages // 10,
         rounds=rounds or (DRAIN_ROUNDS if prefill else 1),

@@ -13,10 +13,10 @@ import typer
 from bench.generator.amqp import Address
 from bench.reports.benchmark_result import write
 from bench.reports.html_pages import html_report
-from bench.reports.load_test_result import Bound, LoadResult, Sample, Step
+from bench.reports.load_test_result import Bottleneck, LoadResult, RateStep, Sample
 from bench.reports.tables import table
 from bench.running_hub.discovery import find_clients
-from bench.running_hub.load_test import TTL_SECONDS, LoadTest, Plan
+from bench.running_hub.load_test import TTL_SECONDS, LoadPlan, LoadTest
 from bench.running_hub.verdict import failures
 from cli.parts.fail import INCOMPLETE, INTERRUPTED, fail, when_terminated
 from cli.parts.terminal import say
@@ -27,10 +27,10 @@ HUB_OPTIONS: Final = ("hub", "vhost", "ca", "certificate", "key", "pack", "p99_m
 SHARED_OPTIONS: Final = ("rates", "seconds", "mix", "seed", "results")
 STEP_HEADING: Final = ("msg/s", "due", "arrived", "p50 ms", "p99 ms", "generator busy", "held")
 NOT_HELD: Final = {
-    Bound.NONE: "interrupted",
-    Bound.HUB: "no (hub or network)",
-    Bound.GENERATOR: "no (generator)",
-    Bound.LOGIN: "no (login)",
+    Bottleneck.NONE: "interrupted",
+    Bottleneck.HUB: "no (hub or network)",
+    Bottleneck.GENERATOR: "no (generator)",
+    Bottleneck.LOGIN: "no (login)",
 }
 
 Hubs = Annotated[
@@ -136,7 +136,7 @@ def _endpoint(text: str) -> tuple[str, int]:
     return parts.hostname, port
 
 
-def run(address: Address, vhosts: Sequence[str], plan: Plan, results: Path) -> NoReturn:
+def run(address: Address, vhosts: Sequence[str], plan: LoadPlan, results: Path) -> NoReturn:
     """Run the load test, write and print its result, and end the command."""
     clients = asyncio.run(find_clients(address, vhosts))
     results.mkdir(parents=True, exist_ok=True)
@@ -162,7 +162,7 @@ def _exit_code(result: LoadResult) -> int:
         return 1
     if result.interrupted:
         return INTERRUPTED
-    return 1 if result.bound is Bound.HUB else INCOMPLETE
+    return 1 if result.bound is Bottleneck.HUB else INCOMPLETE
 
 
 def _show(sample: Sample) -> None:
@@ -176,7 +176,7 @@ def _show(sample: Sample) -> None:
     say(line, err=True)
 
 
-def _row(step: Step) -> tuple[str, ...]:
+def _row(step: RateStep) -> tuple[str, ...]:
     percentiles_ms = step.latency.percentiles_ms if step.latency else {}
     return (
         f"{step.rate:g}",

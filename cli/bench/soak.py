@@ -6,7 +6,7 @@ import typer
 
 from bench.private_hub.soak import soak as soak_router
 from bench.reports.benchmark_result import (
-    Options,
+    RunOptions,
     write,
 )
 from bench.reports.tables import round_tables, summary
@@ -29,7 +29,7 @@ def soak(
     failed.
     """
     with private_broker("soak") as (broker, folder, console):
-        options = Options(live=True, rate=rate)
+        options = RunOptions(live=True, rate=rate)
         found = soak_router(broker, folder, options, hours * 3600, console, console.finished)
         path = write(found, results)
     growing = found.growing or ("no process of the router grows",)

@@ -14,8 +14,8 @@ from bench.private_hub.sweep import sweep as sweep_points
 from bench.realistic_mix import with_realistic_mix
 from bench.reports.benchmark_result import (
     DEFAULT_PREFETCH,
-    Options,
     ResultSet,
+    RunOptions,
     write,
 )
 from cli.bench.options import DEFAULT_RESULTS, Messages, Results, Rounds, Seconds
@@ -68,11 +68,13 @@ def sweep(
     if worker_cores:
         if rate or routers > 1 or len(prefetches) > 1:
             fail("bench sweep: --worker-cores takes no --rate, no --routers and one --prefetch")
-        limited = Options(rounds=rounds, prefetch=prefetches[0], worker_cores=worker_cores)
+        limited = RunOptions(rounds=rounds, prefetch=prefetches[0], worker_cores=worker_cores)
         return _sweep_routers(with_realistic_mix(limited), worker_counts, seconds, results)
     if routers > 1 and not rate:
         fail("bench sweep: several routers need --rate: a backlog ends before they share it")
-    options = with_realistic_mix(Options(messages=messages, run_up=messages // 10, routers=routers))
+    options = with_realistic_mix(
+        RunOptions(messages=messages, run_up=messages // 10, routers=routers)
+    )
     if rate:
         options = as_load(options, rate, seconds)
     points = combinations(replace(options, rounds=rounds), worker_counts, prefetches)
@@ -82,7 +84,7 @@ def sweep(
     _end_sweep(found, markdown(found), f"written: {path}")
 
 
-def _sweep_routers(options: Options, counts: list[int], seconds: float, results: Path) -> None:
+def _sweep_routers(options: RunOptions, counts: list[int], seconds: float, results: Path) -> None:
     with private_broker("sweep", cluster_shape("sweep", options)) as (broker, folder, console):
         found = measure_scaling(
             broker,

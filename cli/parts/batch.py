@@ -38,7 +38,7 @@ _OPENING_BYTES: Final = 1024
 """What a file counts beside its size, because even an empty file takes time."""
 
 
-class Report(Struct, frozen=True):
+class FileReport(Struct, frozen=True):
     """What a command says about one file: its exit code, lines for standard error, and output."""
 
     code: int
@@ -54,7 +54,11 @@ class _Chunk(Struct):
 
 
 def run_batch[T](
-    files: list[str], work: Callable[[str], T], finish: Callable[[T], Report], *, effort: int = 1
+    files: list[str],
+    work: Callable[[str], T],
+    finish: Callable[[T], FileReport],
+    *,
+    effort: int = 1,
 ) -> int:
     """Print `finish(work(file))` for each file, and return the highest exit code.
 
@@ -178,11 +182,11 @@ def _start[T](
     return ours
 
 
-def _is_for_the_terminal(report: Report) -> bool:
+def _is_for_the_terminal(report: FileReport) -> bool:
     return bool(report.errors or (report.output and is_terminal()))
 
 
-def _print(reports: list[Report]) -> None:
+def _print(reports: list[FileReport]) -> None:
     """Print the reports in their order, with as few writes as that allows."""
     output = bytearray()
     for report in reports:

@@ -13,8 +13,8 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import settings_of
 from cli.parts.terminal import discard_output, echo
 from router.settings.config import load_config
+from router.settings.pack_cache import load_checked_pack
 from router.settings.pack_folders import pack_folder, shipped_packs
-from router.settings.packs import load_checked_pack
 from router.settings.strict import SettingsError
 from validators import Fault, Lang, Pack, PackError
 from validators.documents import UnknownModel, use_case_named

@@ -12,7 +12,7 @@ from router.core.directory.clients import clients_of_login
 from router.core.directory.version import Version
 from router.directory.rules import rules_of_all_vhosts
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.strict import SettingsError
 from web.sandbox.connection.players import Player, Players
 from web.sandbox.specs.kit import SECRET, kit
@@ -21,7 +21,9 @@ _PRIVATE: Final = 0o600
 _PUBLIC: Final = 0o644
 
 
-def write_kit(config: Config, version: Version, packs: Packs, client_id: str, target: Path) -> None:
+def write_kit(
+    config: Config, version: Version, packs: PackCache, client_id: str, target: Path
+) -> None:
     """Write a client's starter kit into `target`, with a folder for each vhost if it has several.
 
     The kit has no certificate and key if this machine keeps no authority, or if the client is a

@@ -19,8 +19,8 @@ from logging.handlers import RotatingFileHandler
 from pathlib import Path
 from typing import Final
 
-from deploy.elk.reading import DAMAGED, Reader
-from deploy.elk.store import NotTaken, Store
+from deploy.elk.reading import DAMAGED, LogReader
+from deploy.elk.store import BulkApi, NotTaken
 
 POLL_SECONDS: Final = 1
 RETRY_SECONDS: Final = 2
@@ -42,8 +42,8 @@ class Refusals:
         self._file.close()
 
 
-class Forwarder:
-    def __init__(self, reader: Reader, store: Store, refusals: Refusals) -> None:
+class LogForwarder:
+    def __init__(self, reader: LogReader, store: BulkApi, refusals: Refusals) -> None:
         self._reader = reader
         self._store = store
         self._refusals = refusals
@@ -84,9 +84,9 @@ class Forwarder:
 
 def _forward(options: argparse.Namespace) -> None:
     refusals = Refusals(options.refusals)
-    store = Store(options.url, options.ca_file, options.login_file)
+    store = BulkApi(options.url, options.ca_file, options.login_file)
     try:
-        forwarder = Forwarder(Reader(options.log, options.state), store, refusals)
+        forwarder = LogForwarder(LogReader(options.log, options.state), store, refusals)
         while True:
             time.sleep(POLL_SECONDS if forwarder.send_new_lines() else RETRY_SECONDS)
     except sqlite3.Error as error:

@@ -16,7 +16,7 @@ from io import BufferedIOBase
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from deploy.elk.store import Document
+from deploy.elk.store import LogDocument
 from router.observe.log_files import EVENT_START, PACKED, files_of
 
 BATCH_LINES: Final = 500
@@ -47,7 +47,7 @@ class _Position(NamedTuple):
     """So that a compressed file is not unpacked at each start, only to find its end."""
 
 
-class Reader:
+class LogReader:
     """Follows some logs through their rotations. Raises OSError and sqlite3.Error."""
 
     def __init__(self, logs: Sequence[Path], state: Path) -> None:
@@ -74,7 +74,7 @@ class Reader:
     def files(self) -> list[Path]:
         return [path for log in self._logs for path in files_of(log)]
 
-    def batches(self, path: Path) -> Iterator[list[Document]]:
+    def batches(self, path: Path) -> Iterator[list[LogDocument]]:
         """Yield the file's unsent lines. A batch counts as sent when the next is asked for."""
         with _opened(path) as file:
             position = self._position_of(path, file)
@@ -85,11 +85,11 @@ class Reader:
             end = _end_before(offset, file)
             if _digest(end) != position.end_digest:
                 offset, end = file.seek(0), b""
-            batch: list[Document] = []
+            batch: list[LogDocument] = []
             for line in _whole(file):
                 if event := _event_in(line):
                     place = f"{position.first_line_digest} {position.inode} {offset} "
-                    batch.append(Document(_digest(place.encode() + event), event))
+                    batch.append(LogDocument(_digest(place.encode() + event), event))
                 offset, end = offset + len(line), (end + line)[-END_BYTES:]
                 if len(batch) == BATCH_LINES:
                     yield batch

@@ -27,12 +27,12 @@ FAULTS_OF_A_LINE: Final = frozenset(
 """The status does not tell: a cluster that has all the shards it allows also answers 400."""
 
 
-class Document(NamedTuple):
+class LogDocument(NamedTuple):
     id: str
     line: bytes
 
 
-class Refusal(NamedTuple):
+class RefusedLine(NamedTuple):
     """A line that the store will never take, because of its content."""
 
     status: int
@@ -44,7 +44,7 @@ class NotTaken(Exception):
     """Some lines may not be stored, through no fault of theirs. All can be sent again."""
 
 
-class Store:
+class BulkApi:
     """The bulk API of an Elasticsearch. No proxy is asked, and no redirect is followed."""
 
     def __init__(self, url: str, ca_file: Path | None, login_file: Path | None) -> None:
@@ -52,7 +52,7 @@ class Store:
         self._ca_file = ca_file
         self._login_file = login_file
 
-    def index(self, documents: Sequence[Document]) -> list[Refusal]:
+    def index(self, documents: Sequence[LogDocument]) -> list[RefusedLine]:
         """Store each line in the index of its day, and return those refused. Raises NotTaken."""
         try:
             status, answer = self._post(b"".join(map(_request_for, documents)))
@@ -61,7 +61,7 @@ class Store:
         if status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             if half := len(documents) // 2:
                 return self.index(documents[:half]) + self.index(documents[half:])
-            return [Refusal(status, "too large", documents[0].line.decode(errors="replace"))]
+            return [RefusedLine(status, "too large", documents[0].line.decode(errors="replace"))]
         if status != HTTPStatus.OK:
             raise NotTaken(f"the answer is HTTP {status}")
         try:
@@ -91,13 +91,13 @@ class Store:
         return headers
 
 
-def _request_for(document: Document) -> bytes:
+def _request_for(document: LogDocument) -> bytes:
     day = document.line[DATE_IN_LINE].decode(errors="replace").replace("-", ".")
     action = {"index": {"_index": f"hubex-logs-{day}", "_id": document.id}}
     return b"%b\n%b\n" % (json.dumps(action).encode(), document.line)
 
 
-def _refusals_in(answer: bytes, documents: Sequence[Document]) -> list[Refusal]:
+def _refusals_in(answer: bytes, documents: Sequence[LogDocument]) -> list[RefusedLine]:
     refusals = []
     for item, document in zip(json.loads(answer)["items"], documents, strict=True):
         status, error = item["index"]["status"], item["index"].get("error", {})
@@ -105,5 +105,5 @@ def _refusals_in(answer: bytes, documents: Sequence[Document]) -> list[Refusal]:
             continue
         if error.get("type") not in FAULTS_OF_A_LINE:
             raise NotTaken(f"the answer for a line is {status} {error.get('reason', '')}".strip())
-        refusals.append(Refusal(status, error, document.line.decode(errors="replace")))
+        refusals.append(RefusedLine(status, error, document.line.decode(errors="replace")))
     return refusals

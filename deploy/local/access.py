@@ -21,7 +21,7 @@ from deploy.local.layout import Layout
 from deploy.local.ports import Ports
 
 
-class Access:
+class ClusterAccess:
     """The addresses and credentials of a cluster.
 
     Clients connect to the balancer if there is one, else to the first node. Passwords and

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from deploy.local import broker_files, formation, processes
-from deploy.local.access import Access
+from deploy.local.access import ClusterAccess
 from deploy.local.balancer import Balancer
 from deploy.local.broker_command import VARIABLE, find_broker
 from deploy.local.broker_files import install
@@ -150,7 +150,7 @@ def _balancer(
     return Balancer(layout, ports, folder / "balancer", tag, enter)
 
 
-class LocalCluster(Access):
+class LocalCluster(ClusterAccess):
     """A private broker: one node, or three with or without a balancer.
 
     Nothing is started, written or read before `up`. Methods block, so none may be called on an

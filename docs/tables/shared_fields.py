@@ -6,8 +6,8 @@ That page lists the fields of health messages that the hub passes on to the fire
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from admin.models.fields import Field, Models
-from docs.tables.conversions.packs import SCHEMAS, rules
+from admin.models.fields import ModelField, Models
+from docs.tables.conversions.pack_building import SCHEMAS, rules
 from router.conversions.convert import TO_FIRE
 from router.conversions.crossing import BY_ROOT, CROSSING, HEADER
 from router.conversions.ids import KINDS
@@ -45,7 +45,7 @@ def passes(shape: Shape | None, path: tuple[str, ...]) -> bool:
     return True
 
 
-def describe(field: Field) -> str:
+def describe(field: ModelField) -> str:
     if field.kind != "text":
         return field.kind
     if field.is_date:
@@ -72,7 +72,7 @@ def find_changes(root: str) -> dict[str, str]:
 
 def find_leaving(
     model: str, shape: Shape | None, changes: Mapping[str, str]
-) -> Iterator[tuple[Field, str]]:
+) -> Iterator[tuple[ModelField, str]]:
     """Yield each field that leaves, with the form in which it does."""
     for name, field in MODELS.by_name[model].items():
         if name in changes:

@@ -7,8 +7,8 @@ that their rows are complete.
 from collections import defaultdict
 from collections.abc import Iterator
 
-from docs.tables.conversions.changes import A_NOTE, Row, Step, models, step
-from docs.tables.conversions.packs import RELEASES, like_release
+from docs.tables.conversions.changes import A_NOTE, ConversionStep, Row, models, step
+from docs.tables.conversions.pack_building import RELEASES, like_release
 from docs.tables.conversions.paths import as_path
 from docs.tables.conversions.probing import locate
 from router.conversions.convert import TO_FIRE, TO_HEALTH
@@ -21,7 +21,7 @@ HEAD = (
 IDS = "| Identifiants | an id that the target would refuse | the folded id | lost |"
 
 
-def name_fields(own: Step, rows: list[Row]) -> str:
+def name_fields(own: ConversionStep, rows: list[Row]) -> str:
     """Format the table cell that names the fields of rows which are otherwise equal.
 
     Each line of the cell has the names of some models, then the French labels of their fields.
@@ -41,7 +41,7 @@ def name_fields(own: Step, rows: list[Row]) -> str:
     return "<br>".join(f"{found}: {', '.join(names)}" for found, names in fields.items())
 
 
-def write_rows(own: Step, rows: list[Row], condition: str = "") -> Iterator[str]:
+def write_rows(own: ConversionStep, rows: list[Row], condition: str = "") -> Iterator[str]:
     equal = defaultdict(list)
     for row in rows:
         if row.sent != A_NOTE:
@@ -59,7 +59,7 @@ def build_table() -> str:
             (row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()
         }
         for release in RELEASES if name in (TO_FIRE, TO_HEALTH) else ():
-            own = Step(name, like_release(release))
+            own = ConversionStep(name, like_release(release))
             rows = [
                 row
                 for row in own.rows

@@ -18,7 +18,7 @@ from router.core.routing.decisions import Rules
 from router.directory.rules import rules_of
 from router.observe.events import Level
 from router.settings.config import Config
-from router.settings.packs import Packs, PacksError
+from router.settings.pack_cache import PackCache, PacksError
 from validators import Pack
 
 
@@ -40,7 +40,7 @@ class DirectoryFollower:
         self._replace = replace
         self._changed = changed
         self._notice = notice
-        self._files = Packs(config.packs.folder)
+        self._files = PackCache(config.packs.folder)
         self._packs: dict[str, Pack] = {}
         self._serving: dict[str, Pack] = {}
         """The pack that each vhost currently uses, by the vhost's name."""

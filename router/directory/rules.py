@@ -12,12 +12,12 @@ from router.core.message.trial import Trial
 from router.core.routing.decisions import OtherVhost, Rules
 from router.names import KEPT_MAX_MS, TRACE_HEADERS
 from router.settings.config import Config
+from router.settings.pack_cache import PackCache
 from router.settings.pack_folders import shipped_packs
-from router.settings.packs import Packs
 from validators import Pack
 
 
-def rules_of_all_vhosts(config: Config, version: Version, files: Packs) -> dict[str, Rules]:
+def rules_of_all_vhosts(config: Config, version: Version, files: PackCache) -> dict[str, Rules]:
     """Load each vhost's pack, and return `rules_of` them. Raises PacksError or DirectoryError."""
     packs = {each.name: files.load(each.pack)[1] for each in version.content.vhosts}
     return rules_of(config, version, packs)

@@ -8,7 +8,7 @@ import pytest
 from bench.accounting.latency import REPORT
 from bench.private_hub.rounds import Bench
 from bench.private_hub.scaling import measure_scaling
-from bench.reports.benchmark_result import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
+from bench.reports.benchmark_result import NULL, RIVALS, ROUTER, SHOVEL, Round, RunOptions
 from deploy.local import LocalCluster
 from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
@@ -23,7 +23,7 @@ MESSAGES = 1500
 def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    options = Options(
+    options = RunOptions(
         messages=MESSAGES,
         run_up=160,
         rounds=1,
@@ -67,7 +67,7 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
 def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    options = Options(
+    options = RunOptions(
         messages=0, run_up=0, rounds=1, clients=6, workers=1, prefetch=100, seed=1, mix="first",
         forwarders=(ROUTER,), live=True, seconds=1.0, rate=300.0, invalid_share=0.2, xml_share=0.5,
         xml_senders=0.5, size_bytes=6000,
@@ -92,7 +92,7 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
 def test_the_benchmark_finds_no_fault_in_a_mixed_backlog_of_cases_and_vehicle_positions(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    options = Options(
+    options = RunOptions(
         messages=200, run_up=16, rounds=1, clients=4, workers=1, prefetch=50, seed=1,
         mix="rs-eda=1,geo-pos=1", forwarders=(ROUTER,), xml_share=0.5,
     )  # fmt: skip
@@ -104,7 +104,7 @@ def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
     cluster: LocalCluster, tmp_path: Path, scale: Scale
 ) -> None:
     chosen = RIVALS[: scale(1, len(RIVALS))]
-    options = Options(
+    options = RunOptions(
         messages=300, run_up=16, rounds=1, clients=4, workers=2, prefetch=50, seed=1, mix="first",
         forwarders=chosen,
     )  # fmt: skip
@@ -127,7 +127,7 @@ def test_the_scaling_sweep_loads_separate_limited_routers_with_both_kinds_of_tra
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     found = measure_scaling(
-        cluster, tmp_path, Options(clients=6, worker_cores=0.05), router_counts=[2], seconds=5,
+        cluster, tmp_path, RunOptions(clients=6, worker_cores=0.05), router_counts=[2], seconds=5,
         say=lambda *_: None, finished=lambda _: None,
     )  # fmt: skip
     assert found.faults == () and len(found.results) == 2

@@ -16,10 +16,10 @@ import pytest
 from msgspec.structs import replace
 
 from bench.failure import LoadError
-from bench.reports.load_test_result import Bound, LoadResult
+from bench.reports.load_test_result import Bottleneck, LoadResult
 from bench.running_hub.clients import BENCH_LOGIN, bench_client
 from bench.running_hub.discovery import claim_inboxes
-from bench.running_hub.load_test import LoadTest, Plan
+from bench.running_hub.load_test import LoadPlan, LoadTest
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import HUBEX, TWIN, A, Hub, removed_afterwards
@@ -253,7 +253,7 @@ def test_a_load_test_that_has_found_its_clients_still_yields_to_another_run_that
 ) -> None:
     certificate_file = str(tmp_path / f"{BENCH_LOGIN}.pem")
     address = replace(hub.bench.target.address, certificate_file=certificate_file)
-    plan = Plan(
+    plan = LoadPlan(
         rates=(1,), step_seconds=1, p99_limit_ms=1, wait_seconds=1, mix="rs-eda", pack="v3", seed=1
     )
     later = LoadTest(address, [bench_client(0), bench_client(1)], plan, tmp_path, print)
@@ -313,7 +313,7 @@ def test_an_interrupted_load_test_gives_its_result_and_does_not_count_in_the_nex
         time.sleep(1)
         running.send_signal(signal.SIGTERM)
         result = result_of(running, tmp_path, 130)
-    assert result.not_arrived and not result.ledger.lost and result.bound is Bound.NONE
+    assert result.not_arrived and not result.ledger.lost and result.bound is Bottleneck.NONE
     for queue in (bench_client(0).dispatch_queue, *bench_client(0).inboxes):
         policy = hub.management.get("queues", "load", queue)["effective_policy_definition"]
         assert policy["message-ttl"] == 300_000 and "dead-letter-exchange" not in policy
@@ -342,7 +342,7 @@ def test_a_generator_that_stands_still_is_named_as_the_bound(hub: Hub, tmp_path:
         time.sleep(4)
         child.resume()
         result = result_of(running, tmp_path, 3)
-    assert [step.bound for step in result.steps] == [Bound.GENERATOR]
+    assert [step.bound for step in result.steps] == [Bottleneck.GENERATOR]
 
 
 @pytest.mark.long

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from admin.trace.wording import Fate
+from admin.trace.wording import MessageState
 from tests.support.model.ledger import Violation
 from tests.support.model.oracle import SDIS, B, C, E, Message
 from tests.support.model.words import IN_TIME, NOTICE, TRACE, VERDICT
@@ -65,7 +65,9 @@ def test_the_model_checker_detects_a_false_statement_in_a_sender_warning_or_mess
     evidence: str,
 ) -> None:
     if sabotage == "trace_says_delivered":  # the commands run in this process
-        monkeypatch.setattr(Fate.IN_INBOX, "english", "delivered: its inbox has been emptied since")
+        monkeypatch.setattr(
+            MessageState.IN_INBOX, "english", "delivered: its inbox has been emptied since"
+        )
     world = make_world(
         sabotage if sabotage == "says_taken" else "poisoned", sabotage * (sabotage in FAULTS)
     )

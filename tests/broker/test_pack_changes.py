@@ -13,15 +13,15 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from admin.topology.packs import TRIAL_FORMAT
+from admin.topology.pack_checks import TRIAL_FORMAT
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
 from router.core.directory.clients import Client
 from router.directory.file import read_directory_file, write_directory_file
 from router.directory.release import RouterRelease, releases_of_routers
 from router.names import DIRECTORY
+from router.settings.pack_cache import pack_digest
 from router.settings.pack_folders import shipped_packs
-from router.settings.packs import pack_digest
 from tests.support.amqp import Amqp
 from tests.support.deployment import DEPLOY
 from tests.support.hub import A2, A, B, Hub, removed_afterwards, wait_until

@@ -24,7 +24,7 @@ from admin.directory.writer import DirectoryWriter
 from admin.topology import broker_version
 from admin.topology.apply import Applied, change, make_plan
 from admin.topology.broker_state import read_depth
-from admin.topology.command import Edit, Options, TopologyRefused
+from admin.topology.command import ChangeOptions, Edit, TopologyRefused
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import NotFound, management_of
@@ -54,7 +54,9 @@ class Planner:
 
     def apply(self, *clients: Client, **more: Any) -> Applied:
         self.said.clear()
-        return change(self.config, self.api, self._edit(clients), Options(**more), self.said.append)
+        return change(
+            self.config, self.api, self._edit(clients), ChangeOptions(**more), self.said.append
+        )
 
     def plan(self, *clients: Client) -> list[str]:
         return [

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import pytest
 
-from admin.trace.wording import Fate
+from admin.trace.wording import MessageState
 from deploy.local import LocalCluster, state_root, temporary_cluster
 from router.core.directory.clients import Client
 from router.core.protocol.overdue import Deadline, Reason
@@ -195,8 +195,8 @@ def test_an_emergency_case_purged_from_its_inbox_is_never_reported_as_received(s
     assert not any(word in cause for word in ("taken", "delivered", "received"))
     # The whole minute in which a clock was stepped may count as a gap.
     assert site.trace(purged) in (
-        ("delivered", Fate.IN_INBOX()),
-        ("delivered", Fate.IN_INBOX_BY_GAP()),
+        ("delivered", MessageState.IN_INBOX()),
+        ("delivered", MessageState.IN_INBOX_BY_GAP()),
     )
 
 

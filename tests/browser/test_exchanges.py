@@ -27,8 +27,8 @@ from tests.unit.validators.support import pack
 from watch.state import State
 from web.sandbox import stories
 from web.sandbox.messages.contents import message_of
-from web.sandbox.messages.history import History
 from web.sandbox.messages.rows import new_message
+from web.sandbox.messages.store import MessageStore
 from web.shared import parties
 from web.shared.access import Access
 
@@ -65,8 +65,8 @@ def pages(
 
 
 @pytest.fixture
-def history(pages: Site) -> Iterator[History]:
-    with closing(History(pages.config.ihm.file)) as opened:
+def message_store(pages: Site) -> Iterator[MessageStore]:
+    with closing(MessageStore(pages.config.ihm.file)) as opened:
         yield opened
 
 
@@ -79,7 +79,7 @@ def page(browser: Browser, pages: Site) -> Iterator[Page]:
 
 
 def deliver(
-    history: History, story: str, sender: str = GUEST, vhost: str = "here", **more: Any
+    message_store: MessageStore, story: str, sender: str = GUEST, vhost: str = "here", **more: Any
 ) -> MessageEvent:
     """Store a message of the one case as delivered, with the guest's copy of its body."""
     recipient = ROBOT if sender == GUEST else GUEST
@@ -99,8 +99,8 @@ def deliver(
         exercise=True,
         **more,
     )
-    history.keep_body(row, GUEST, body)
-    history.take([event])
+    message_store.keep_body(row, GUEST, body)
+    message_store.take([event])
     return event
 
 
@@ -110,10 +110,10 @@ def visit(page: Page, site: Site, path: str = "", vhost: str = "here") -> None:
 
 @pytest.mark.parametrize("vhost", SANDBOX)
 def test_a_case_on_two_vhosts_is_one_entry_with_its_vehicles(
-    pages: Site, history: History, page: Page, vhost: str
+    pages: Site, message_store: MessageStore, page: Page, vhost: str
 ) -> None:
-    deliver(history, "fall", inbox_vhost="there")
-    deliver(history, "fire-engaged", ROBOT, "there")
+    deliver(message_store, "fall", inbox_vhost="there")
+    deliver(message_store, "fire-engaged", ROBOT, "there")
     visit(page, pages, vhost=vhost)
     expect(page.locator(".timeline li")).to_have_count(2)
     expect(page.locator(".rows li")).to_have_count(1)
@@ -122,10 +122,10 @@ def test_a_case_on_two_vhosts_is_one_entry_with_its_vehicles(
 
 
 def test_a_message_of_a_vhost_outside_the_sandbox_shows_no_content(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    deliver(history, "fall")
-    hidden = deliver(history, "fire-engaged", ROBOT, "real")
+    deliver(message_store, "fall")
+    hidden = deliver(message_store, "fire-engaged", ROBOT, "real")
     api = f"{pages.url}/api/c/{GUEST}@here"
     assert page.request.get(f"{api}/messages/{hidden.distribution_id}").json()["content"] is None
     case = page.request.get(f"{api}/cases/{hidden.case_id}")
@@ -135,9 +135,9 @@ def test_a_message_of_a_vhost_outside_the_sandbox_shows_no_content(
 
 @pytest.mark.parametrize(("sender", "link"), [(GUEST, "Renvoyer"), (ROBOT, "Répondre")])
 def test_a_message_of_another_vhost_is_sent_again_or_answered_there(
-    pages: Site, history: History, page: Page, sender: str, link: str
+    pages: Site, message_store: MessageStore, page: Page, sender: str, link: str
 ) -> None:
-    first = deliver(history, "chest-case", sender, "there")
+    first = deliver(message_store, "chest-case", sender, "there")
     visit(page, pages)
     page.get_by_role("link", name=link).click()
     page.wait_for_url(re.compile("(@|%40)there/ecrire"))
@@ -151,11 +151,11 @@ def test_a_message_of_another_vhost_is_sent_again_or_answered_there(
 
 @pytest.mark.parametrize(("reason", "shown"), [("expired", "expiré"), ("rejected", "refusé")])
 def test_a_message_that_expired_in_its_inbox_is_not_called_refused(
-    pages: Site, history: History, page: Page, reason: str, shown: str
+    pages: Site, message_store: MessageStore, page: Page, reason: str, shown: str
 ) -> None:
-    first = deliver(history, "chest-case")
+    first = deliver(message_store, "chest-case")
     dead = replace(first, at=datetime.now(UTC), action="refused", status_code=500, dead_in="q")
-    history.take([replace(dead, reason=reason)])
+    message_store.take([replace(dead, reason=reason)])
     visit(page, pages)
     expect(page.locator(".timeline .badge")).to_contain_text(f"{shown} 500")
 
@@ -170,11 +170,11 @@ def test_the_french_pages_say_in_french_why_they_are_not_connected(pages: Site, 
 
 
 def test_the_refusal_of_a_reused_id_is_shown_above_the_first_message(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    first = deliver(history, "chest-case")
+    first = deliver(message_store, "chest-case")
     again = replace(first, at=datetime.now(UTC), recipient="fr.health.nobody", status_code=501)
-    history.take([replace(again, action="refused", reason="UNROUTABLE_MESSAGE")])
+    message_store.take([replace(again, action="refused", reason="UNROUTABLE_MESSAGE")])
     visit(page, pages, f"m/{first.distribution_id}")
     expect(page.locator(".why")).to_contain_text("nobody", ignore_case=True)
     expect(page.locator(".why .badge")).to_contain_text("refusé 501")
@@ -183,11 +183,11 @@ def test_the_refusal_of_a_reused_id_is_shown_above_the_first_message(
 
 
 def test_the_list_and_the_open_case_agree_on_an_overdue_message_with_a_reused_id(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    first = deliver(history, "chest-case")
+    first = deliver(message_store, "chest-case")
     again = replace(first, at=datetime.now(UTC), recipient="fr.health.nobody")
-    history.take([again, replace(again, at=datetime.now(UTC), action="noticed")])
+    message_store.take([again, replace(again, at=datetime.now(UTC), action="noticed")])
     visit(page, pages, f"m/{first.distribution_id}")
     for place in (".rows", ".why"):
         expect(page.locator(f"{place} .badge")).to_contain_text("en retard")
@@ -197,12 +197,12 @@ def test_the_list_and_the_open_case_agree_on_an_overdue_message_with_a_reused_id
 
 
 def test_an_acknowledgement_that_was_refused_is_shown_so_and_an_invalid_one_is_not_sent(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    first = deliver(history, "chest-case", ROBOT)
+    first = deliver(message_store, "chest-case", ROBOT)
     back = {"client": GUEST, "sender": GUEST, "recipient": ROBOT, "kind": "Ack", "case_id": ""}
     answer = replace(first, distribution_id="ack", references=first.distribution_id, **back)
-    history.take([replace(answer, action="refused", use_case="RC-REF", status_code=300)])
+    message_store.take([replace(answer, action="refused", use_case="RC-REF", status_code=300)])
     visit(page, pages, f"m/{first.distribution_id}")
     expect(page.locator(".detail p", has_text="↳")).to_contain_text("refusé 300")
     expect(page.get_by_label("Étape").locator("option")).to_have_count(4)
@@ -213,9 +213,11 @@ def test_an_acknowledgement_that_was_refused_is_shown_so_and_an_invalid_one_is_n
 
 
 def test_the_list_says_that_the_hub_is_down_while_a_message_stays_on_its_way(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    history.keep_body(new_message("here", "a", GUEST, ROBOT, GUEST, state=State.SENT), GUEST, b"{}")
+    message_store.keep_body(
+        new_message("here", "a", GUEST, ROBOT, GUEST, state=State.SENT), GUEST, b"{}"
+    )
     visit(page, pages)
     note = page.locator(".tools .note")
     expect(note).to_contain_text("Le hub ne passe aucun message", timeout=30_000)
@@ -230,9 +232,9 @@ def test_a_cause_is_divided_at_its_middle_slash(pages: Site, page: Page) -> None
 
 
 def test_write_offers_no_story_while_a_draft_comes_and_says_that_a_file_is_empty(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    first = deliver(history, "chest-case")
+    first = deliver(message_store, "chest-case")
     held: list[Route] = []
     page.route("**/draft?*", lambda route: held.append(route))
     visit(page, pages, f"m/{first.distribution_id}")
@@ -248,9 +250,9 @@ def test_write_offers_no_story_while_a_draft_comes_and_says_that_a_file_is_empty
 
 
 def test_a_long_timeline_shows_its_newest_line_or_the_chosen_one(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    events = [deliver(history, story) for story in ("chest-case", *["chest-update"] * 29)]
+    events = [deliver(message_store, story) for story in ("chest-case", *["chest-update"] * 29)]
     lines = page.locator(".timeline li")
     visit(page, pages)
     expect(lines.nth(29)).to_be_in_viewport(ratio=0.9)
@@ -264,9 +266,9 @@ def test_a_long_timeline_shows_its_newest_line_or_the_chosen_one(
 
 
 def test_the_search_keeps_the_spaces_that_are_typed(
-    pages: Site, history: History, page: Page
+    pages: Site, message_store: MessageStore, page: Page
 ) -> None:
-    deliver(history, "chest-case")
+    deliver(message_store, "chest-case")
     visit(page, pages)
     search = page.get_by_role("searchbox")
     search.fill("Douleur x")

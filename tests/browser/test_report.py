@@ -31,7 +31,7 @@ from tests.support.reported_hub import (
     printed_csv,
     watch_with_history,
 )
-from watch.history.recording import Recorder
+from watch.history.recording import HistoryRecorder
 from watch.process.store import Store
 
 WEEK = f"since={day(6)}&until={day(1)}"
@@ -218,7 +218,7 @@ def test_after_a_change_of_vendor_each_guest_sees_only_its_own_vendors_errors(
         versions.append(Version(number=1, by="", at=change.at, content=content, changes=(change,)))
         fill(file, content, [refused(at + 1, A, B, "new", faults=((field, "type"),))])
         with closing(Store(file)) as store:
-            Recorder(store.history).note_vendors(versions[-1], at, 1)
+            HistoryRecorder(store.history).note_vendors(versions[-1], at, 1)
     with site_of(file, sold, versions[-1].changes) as config:
         for invited_at, fields, other in (
             (now - 20, [], [A]),  # nobody knows whose the client was then

@@ -2,13 +2,13 @@
 
 from bench.accounting.journal import Record, RecordKind
 from bench.accounting.ledger import Ledger, LedgerResult
-from bench.reports.benchmark_result import ROUTER, SHOVEL, Options, Result, Round
+from bench.reports.benchmark_result import ROUTER, SHOVEL, Result, Round, RunOptions
 from bench.resource_usage import Machine
 
 MACHINE = Machine(
     "A CPU", 2, 2**34, "6.1", "3.11.7", {"aiormq": "7.2"}, {"rabbitmq": "3.10.8", "erlang": "25"}
 )
-OPTIONS = Options(
+OPTIONS = RunOptions(
     messages=1000, run_up=100, rounds=3, clients=5, workers=2, prefetch=64, seed=1, mix="rc-eda",
     forwarders=(ROUTER, SHOVEL),
 )  # fmt: skip

@@ -20,7 +20,7 @@ from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery
 from watch.history.field_names import field_names
 from watch.history.periods import without
 from watch.history.vocabulary import Vocabulary
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import REQUEST_SECONDS, WatchPages, require_token
 from watch.process.store import Store
 from watch.stream.listening import StreamEntry
@@ -119,7 +119,7 @@ def fill(
 def served(file: Path, content: Content, token_file: Path) -> Iterator[WatchConfig]:
     """Serve a watch's file under the token in a file, and yield the settings of a client."""
     settings = WatchConfig(host="127.0.0.1", port=free_port(), token_file=token_file, file=file)
-    findings = Findings()
+    findings = WatchFindings()
     findings.content = content
     server = HttpServer(settings.host, settings.port, request_seconds=REQUEST_SECONDS)
     server.serve(require_token(WatchPages(findings, file).routes(), settings))

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from admin.history import days_in, export_history
+from admin.history_backup import days_in, export_history
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from router.core.directory.version import Content

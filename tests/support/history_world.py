@@ -26,7 +26,7 @@ from watch.history.api import HistoryAnswer, HistoryQuery, Topic
 from watch.history.calendar import day_of, start_of
 from watch.history.copies import Copy
 from watch.history.periods import Periods, union
-from watch.history.sharing import Exchange
+from watch.history.sharing import DaySync
 from watch.history.vocabulary import Vocabulary
 from watch.process.store import Store
 from watch.stream.listening import StreamEntry
@@ -151,7 +151,7 @@ class Watch:
         world = self._world
         self.store = store = Store(self._file, may_create=True)
         store.database.execute("PRAGMA synchronous = OFF")
-        self._exchange = Exchange(store.history, ORIGIN, store.position().clock.sure_at)
+        self._exchange = DaySync(store.history, ORIGIN, store.position().clock.sure_at)
         self._seen_days: set[int] = set()
         self._has_observed = False
         self._has_dropped = world.has_dropped

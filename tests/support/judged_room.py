@@ -8,7 +8,7 @@ from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, event
 from watch.history.answers import answer as answer_of
 from watch.history.api import HistoryQuery
 from watch.history.calendar import day_of
-from watch.history.recording import Recorder
+from watch.history.recording import HistoryRecorder
 from watch.process.store import Store
 from watch.status.client_status import ClientObservation, judge
 from watch.status.outages import OutageFinder
@@ -35,7 +35,7 @@ class Room:
 
     def restart(self) -> None:
         self.finder = OutageFinder()
-        self.recorder = Recorder(self.store.history)
+        self.recorder = HistoryRecorder(self.store.history)
         self.seen = None
 
     def happens(self, *events) -> None:

@@ -18,7 +18,7 @@ from tests.support.pages import Guest
 from validators import Lang, load_pack
 from web.sandbox import stories
 from web.sandbox.recette import arrivals, transitions, view
-from web.sandbox.recette.book import Case, Edition, Step
+from web.sandbox.recette.book import Edition, RecetteCase, RecetteStep
 from web.sandbox.recette.confirmation import confirmation_of
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.store import RunStore
@@ -99,7 +99,7 @@ def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
         yield step | {"model": model, "ignoredProperties": ignored} | overridden
 
 
-def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> Run:
+def new_run(case: RecetteCase, *, is_attended: bool = False, partner: str = ROBOT) -> Run:
     attempts = [Attempt() for _ in case.steps]
     edition = Edition("essai", "a" * 64, "b" * 64)
     run = Run(
@@ -121,10 +121,10 @@ def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> R
     return run
 
 
-def case_of(*steps: tuple[str, str], **more: Any) -> Case:
+def case_of(*steps: tuple[str, str], **more: Any) -> RecetteCase:
     """Return a case of (type, story) steps. `more` goes to each step."""
     made = [
-        Step(
+        RecetteStep(
             f"{at:02d}",
             side,
             "f",
@@ -134,10 +134,10 @@ def case_of(*steps: tuple[str, str], **more: Any) -> Case:
         )  # type: ignore[arg-type]
         for at, (side, name) in enumerate(steps, 1)
     ]
-    return Case("15-15", "Essai", "", tuple(made))
+    return RecetteCase("15-15", "Essai", "", tuple(made))
 
 
-def without_cut(case: Case) -> Case:
+def without_cut(case: RecetteCase) -> RecetteCase:
     """Return a case for the tests of how messages are judged, in which a cut plays no part."""
     return replace(case, steps=tuple(replace(step, cut=False) for step in case.steps))
 

@@ -15,7 +15,7 @@ from router.core.directory.clients import Client
 from router.core.directory.vhost_view import Directory
 from router.tasks import RestartedParts
 from tests.unit.validators.support import pack
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.robot import partner
 from web.shared.failures import log_failure
 from web.shared.parties import Party
@@ -55,7 +55,7 @@ def answers_to(
     once_left: Sequence[Received] = (),
     version: str = "v3",
     client: Client = ROBOT,
-    history: History | None = None,
+    message_store: MessageStore | None = None,
 ) -> list[bytes]:
     """Return what the robot publishes for these messages, all of which it must acknowledge.
 
@@ -94,7 +94,7 @@ def answers_to(
     around.keep_robot_copy = lambda *_: None
     around.copies = SimpleNamespace(read_by_robots=lambda *_: [])
     inbox: Any = Inbox(messages)
-    robots = partner.Robots(around, history or around, RestartedParts(log_failure))
+    robots = partner.Robots(around, message_store or around, RestartedParts(log_failure))
     robot = Party(client, "v", version, True)
     robots._channels[robot.name] = around, around
     asyncio.run(serve())

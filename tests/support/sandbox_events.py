@@ -1,4 +1,4 @@
-"""Builds the hub's events for tests of the sandbox's history."""
+"""Builds the hub's events for tests of the sandbox's message store."""
 
 from datetime import UTC, datetime
 from typing import Any

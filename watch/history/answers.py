@@ -17,12 +17,12 @@ from watch.history import days
 from watch.history.api import (
     OUTAGES_MAX,
     ClientHistory,
+    EpochPeriod,
     HistoryAnswer,
     HistoryQuery,
     LostField,
     MoreOutages,
     PastOutage,
-    Period,
     Times,
     VersionUse,
 )
@@ -48,8 +48,8 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     timeline = Timeline(reading, now, {client: each[0].since for client, each in changes.items()})
     messages = Messages(reading, selection)
     found = HistoryAnswer(
-        missing=list(starmap(Period, timeline.missing())),
-        older_rules=list(starmap(Period, timeline.older_rules)),
+        missing=list(starmap(EpochPeriod, timeline.missing())),
+        older_rules=list(starmap(EpochPeriod, timeline.older_rules)),
     )
     if "rows" in query.topics:
         found.rows = messages.rows(query.by, messages.is_sent_or_received)
@@ -74,7 +74,7 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     if "outages" in query.topics:
         found.outages, found.more_outages = _outages(reading, selection)
         found.hub_outages = timeline.hub_outages()
-        found.not_observed = list(starmap(Period, timeline.not_observed()))
+        found.not_observed = list(starmap(EpochPeriod, timeline.not_observed()))
     if "errors" in query.topics:
         found.errors, found.error_count = most_frequent_errors(reading, selection)
     if "trial" in query.topics:

@@ -59,18 +59,18 @@ class HistoryQuery(Struct, frozen=True, omit_defaults=True, forbid_unknown_field
     vendor: str = ""
 
 
-class Period(Struct, frozen=True):
+class EpochPeriod(Struct, frozen=True):
     since: float
     until: float
 
 
-class HubOutage(Period, frozen=True):
+class HubOutage(EpochPeriod, frozen=True):
     """A time in which no worker routed, cut to the period. If it `is_lasting`, it has not ended."""
 
     is_lasting: bool = False
 
 
-class Counts(Struct, gc=False):
+class GroupCounts(Struct, gc=False):
     """The messages of one group, acknowledgements included. `key` has the values of `by`.
 
     `delivered` reached their inbox. Of these, `duplicates` were flagged as possible duplicates,
@@ -140,7 +140,7 @@ class ClientHistory(Struct, frozen=True):
 class PastOutage(Struct, frozen=True):
     """A room's outage (docs/delivery/watch.md#outages), cut to the period.
 
-    `kind` is an `outages.Fault`. If it `is_lasting`, the room was not yet served at `until`.
+    `kind` is an `OutageFault`. If it `is_lasting`, the room was not yet served at `until`.
     """
 
     client: str
@@ -266,9 +266,9 @@ class HistoryAnswer(Struct):
     `trial_errors` and `trial_error_count`, which are cut and counted like the errors.
     """
 
-    missing: list[Period] = []
-    rows: list[Counts] = []
-    days: list[Counts] = []
+    missing: list[EpochPeriod] = []
+    rows: list[GroupCounts] = []
+    days: list[GroupCounts] = []
     lost_fields: list[LostField] = []
     clients: list[ClientHistory] = []
     to_inbox: Times = Times()
@@ -276,10 +276,10 @@ class HistoryAnswer(Struct):
     outages: list[PastOutage] = []
     errors: list[ErrorCount] = []
     versions: list[VersionUse] = []
-    older_rules: list[Period] = []
+    older_rules: list[EpochPeriod] = []
     hub_outages: list[HubOutage] = []
-    not_observed: list[Period] = []
-    sent_days: list[Counts] = []
+    not_observed: list[EpochPeriod] = []
+    sent_days: list[GroupCounts] = []
     error_count: int = 0
     vendors: list[VendorChange] = []
     more_outages: list[MoreOutages] = []

@@ -23,7 +23,7 @@ from watch.history.vocabulary import Vocabulary
 from watch.status.waiting import AcknowledgementWait
 
 ANSWERED: Final = "answered"
-"""The outcome of a delivered acknowledgement or error report. All others are named in `Counts`."""
+"""The outcome of a delivered acknowledgement or error report. The others are in `GroupCounts`."""
 DUPLICATE: Final = " duplicate"
 """The suffix of the outcome of a delivery that was flagged as a possible duplicate."""
 RECENT_DELIVERIES: Final = 256

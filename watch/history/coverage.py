@@ -38,7 +38,7 @@ REMEMBERED_SECONDS: Final = 3 * 86_400
 """How long a silent worker is remembered: longer than the stream keeps its batches."""
 
 
-class Batch(Struct, frozen=True, gc=False):
+class BatchTimes(Struct, frozen=True, gc=False):
     """What a batch of events says about time.
 
     `clock_at` is the worker's wall clock when it sent the batch, and `routing_seconds` how long it
@@ -67,7 +67,7 @@ class _Counted(Struct, array_like=True):
     claimed_offset_seconds: float | None = None
 
 
-class Coverage(Struct):
+class HistoryCoverage(Struct):
     """How far the history has counted. Times are epoch seconds, or 0 for none.
 
     The stream has been read up to the batch of the time `known_at`, and without a gap since
@@ -101,7 +101,7 @@ class Coverage(Struct):
 
     # ---- batches ---------------------------------------------------------------------------------
 
-    def hear(self, batch: Batch, now: float, additions: Additions) -> bool:
+    def hear(self, batch: BatchTimes, now: float, additions: Additions) -> bool:
         """Note a batch, and return whether it is yet to be counted. `now` is the watch's clock."""
         stamp = batch.stamp
         last = self.workers.get(stamp.stream)
@@ -152,7 +152,7 @@ class Coverage(Struct):
                 self._add(UNSENT, max(worker.at - UNSENT_SECONDS, self.seen_since), self.known_at)
         self.seen_since = 0.0
 
-    def _has_stepped(self, batch: Batch, worker: _Counted) -> bool:
+    def _has_stepped(self, batch: BatchTimes, worker: _Counted) -> bool:
         """Note a worker's wall clock, and return whether it has been set since its last batch."""
         if batch.clock_at is None:
             return False
@@ -160,7 +160,7 @@ class Coverage(Struct):
         worker.claimed_offset_seconds = offset = batch.clock_at - batch.stamp.sent_at
         return before is not None and abs(offset - before) > SKEW_SECONDS
 
-    def _date_of(self, batch: Batch, worker: _Counted, now: float) -> float | None:
+    def _date_of(self, batch: BatchTimes, worker: _Counted, now: float) -> float | None:
         """Return when a batch was sent, or None if no clock can be believed about that."""
         claimed = batch.clock_at or max(batch.dates, default=-inf)
         if worker.offset_seconds is not None:

@@ -12,7 +12,7 @@ from watch.history.vocabulary import vendor_of
 from watch.status.outages import OutageFinder
 
 
-class Recorder:
+class HistoryRecorder:
     """Records for one process and one file. The methods raise sqlite3.Error."""
 
     def __init__(self, history: History) -> None:

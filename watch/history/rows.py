@@ -8,7 +8,7 @@ from sys import intern
 from typing import Final
 
 from watch.history import days
-from watch.history.api import Counts, GroupKey, VhostUse
+from watch.history.api import GroupCounts, GroupKey, VhostUse
 from watch.history.counting import ANSWERED, DUPLICATE
 from watch.history.reading import Reading, check_size
 from watch.history.selection import Selection
@@ -28,7 +28,7 @@ _PLACES: Final = {
     "vendor": _VENDOR,
 }
 """Where a key of the section has each name."""
-_COUNTS: Final = Counts.__struct_fields__[1:]
+_COUNTS: Final = GroupCounts.__struct_fields__[1:]
 _COLUMNS: Final = {name: column for column, name in enumerate(_COUNTS)} | {
     ANSWERED: _COUNTS.index("delivered"),
     ANSWERED + DUPLICATE: _COUNTS.index("duplicates"),
@@ -93,7 +93,7 @@ class Messages:
             check_size(max(len(sent), len(received)))
         return [VhostUse(*key, sent[key], received[key]) for key in sorted({*sent, *received})]
 
-    def rows(self, by: Sequence[GroupKey], passes: _Test) -> list[Counts]:
+    def rows(self, by: Sequence[GroupKey], passes: _Test) -> list[GroupCounts]:
         """Return the messages whose keys pass a test, grouped and sorted."""
         places = [_PLACES[name] for name in by if name != "day"]
         groups: dict[_Key, int] = {}
@@ -114,7 +114,7 @@ class Messages:
         for day, key, count in self._reading.unfolded_items(days.MESSAGES):
             unfolded[day if "day" in by else None].append((cell_of(key), count))
 
-        rows: list[Counts] = []
+        rows: list[GroupCounts] = []
         for part in self._days() if "day" in by else [None]:
             counts = [0] * (len(groups) * len(_COUNTS) + 1)  # the last takes what does not pass
             for numbers, values in self._stored(part):
@@ -145,10 +145,10 @@ class Messages:
             yield from ((numbers, values) for _, numbers, values in columns)
 
 
-def _rows_of(groups: dict[_Key, int], counts: list[int]) -> Iterator[Counts]:
+def _rows_of(groups: dict[_Key, int], counts: list[int]) -> Iterator[GroupCounts]:
     for key, group in groups.items():
         own = counts[group * len(_COUNTS) : (group + 1) * len(_COUNTS)]
         if any(own):
-            row = Counts(key, *own)
+            row = GroupCounts(key, *own)
             row.delivered += row.duplicates
             yield row

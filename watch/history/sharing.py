@@ -32,7 +32,7 @@ PAUSE_SECONDS: Final = 0.02
 """The pause after each day, in which the watch can send its notices."""
 
 
-class Exchange:
+class DaySync:
     """Decides which days pass between a watch's file and one reading of the broker's stream.
 
     `origin` is that of this broker, and `sure_at` an epoch time that has surely passed. The methods
@@ -99,7 +99,7 @@ class Exchange:
         return copy
 
 
-class Sharing:
+class HistorySharing:
     """Shares the history for the lifetime of one connection.
 
     A failure of the broker goes to `report`, and stops no other work of the watch. `run` raises the
@@ -110,7 +110,7 @@ class Sharing:
         self,
         connection: AbstractConnection,
         refusals: Callable[[], AbstractAsyncContextManager[None]],
-        new_exchange: Callable[[], Exchange],
+        new_exchange: Callable[[], DaySync],
         report: Callable[[str], None],
     ) -> None:
         self._connection = connection

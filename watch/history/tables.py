@@ -21,7 +21,7 @@ from storage.database import transaction
 from watch.history import days
 from watch.history.api import VendorChange
 from watch.history.calendar import day_of, end_of, first_kept_day, start_of
-from watch.history.coverage import SKEW_SECONDS, Coverage
+from watch.history.coverage import SKEW_SECONDS, HistoryCoverage
 from watch.history.days import Additions, Day, Figures, Weight
 from watch.history.periods import Periods, between, within
 
@@ -59,12 +59,12 @@ class History:
         self.database = database
         self._execute = database.execute
 
-    def coverage(self) -> Coverage:
+    def coverage(self) -> HistoryCoverage:
         (json,) = self._execute("SELECT json FROM history_coverage").fetchone() or (b"",)
-        return msgspec.json.decode(json, type=Coverage)
+        return msgspec.json.decode(json, type=HistoryCoverage)
 
     @contextmanager
-    def changed_coverage(self) -> Iterator[Coverage]:
+    def changed_coverage(self) -> Iterator[HistoryCoverage]:
         """Yield the coverage, and store it as the block leaves it, in one transaction."""
         with transaction(self.database):
             yield (coverage := self.coverage())

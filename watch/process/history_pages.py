@@ -19,7 +19,7 @@ from watch.history.answers import answer
 from watch.history.api import HistoryQuery, StoredDay, StoredDays
 from watch.history.calendar import day_of
 from watch.history.copies import Copy
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.store import Store
 
 
@@ -31,7 +31,9 @@ class _DayQuery(Struct, frozen=True, forbid_unknown_fields=True):
 class HistoryPages:
     """The request handlers, run in the server's threads. `read` opens a `Store` for a function."""
 
-    def __init__(self, findings: Findings, read: Callable[[Callable[[Store], Any]], Any]) -> None:
+    def __init__(
+        self, findings: WatchFindings, read: Callable[[Callable[[Store], Any]], Any]
+    ) -> None:
         self._findings = findings
         self._read = read
         self._turn = Lock()

@@ -14,7 +14,7 @@ from router.core.protocol.overdue import Reason
 from router.observe.catalogue import BY_NAME, METRICS, Home, Metric, MetricType
 from watch.api import ClientStatus
 from watch.status.client_status import Judgement
-from watch.status.outages import Outage
+from watch.status.outages import ClientOutage
 from watch.stream.listening import Listener
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
@@ -33,7 +33,7 @@ Sample = tuple[str, tuple[str, ...], float]
 """A metric's name, its labels and its value."""
 
 
-class Findings:
+class WatchFindings:
     """The state that the watch's event loop shares with the threads of its HTTP server.
 
     The event loop writes and the threads read. Only `damage` goes the other way: a thread sets it
@@ -44,7 +44,7 @@ class Findings:
         self.content: Content | None = None
         self.listener: Listener | None = None
         self.judgement = Judgement()
-        self.outages: list[Outage] = []
+        self.outages: list[ClientOutage] = []
         self.heard_at = -inf
         self.last_number = 0
         self.damage = ""

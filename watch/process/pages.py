@@ -22,10 +22,10 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
-from watch.api import WAIT_SECONDS_MAX, EventsError, Query, Summary
+from watch.api import WAIT_SECONDS_MAX, EventsError, Query, WatchSummary
 from watch.history.api import ANSWER_SECONDS
 from watch.process.history_pages import HistoryPages
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.search import search
 from watch.process.store import FILE_ERRORS, Store, Unusable, is_damage
 
@@ -38,7 +38,7 @@ OPEN_PATHS: Final = ("/metrics", "/livez", "/readyz")
 class WatchPages:
     """The request handlers, run in the server's threads. Each request opens its own `Store`."""
 
-    def __init__(self, findings: Findings, file: Path) -> None:
+    def __init__(self, findings: WatchFindings, file: Path) -> None:
         self._findings = findings
         self._file = file
 
@@ -70,13 +70,13 @@ class WatchPages:
             await run_in_threadpool(self._read, lambda store: search(store, self._findings, query))
         )
 
-    def _summarise(self, store: Store) -> Summary:
+    def _summarise(self, store: Store) -> WatchSummary:
         day = store.daily
         now = time.time()
         content = self._findings.content
         hears = self._findings.hears
         statuses = self._findings.statuses
-        return Summary(
+        return WatchSummary(
             hears,
             day.last_forwarded_at(now),
             day.minutes(now),

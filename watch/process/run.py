@@ -37,10 +37,10 @@ from router.tasks import RestartedParts, until_one_ends
 from router.tls.contexts import file_ends, next_context
 from storage.database import transaction
 from watch.history.field_names import field_names
-from watch.history.recording import Recorder
-from watch.history.sharing import Exchange, Sharing
+from watch.history.recording import HistoryRecorder
+from watch.history.sharing import DaySync, HistorySharing
 from watch.history.vocabulary import NO_NAMES, Vocabulary
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import WatchPages, require_token
 from watch.process.store import FILE_ERRORS, Unusable, is_damage, open_store
 from watch.status.client_status import ClientKey, ClientObservation, Judgement, judge
@@ -131,7 +131,7 @@ class Watch:
         self._vocabulary = NO_NAMES
         self._has_directory = asyncio.Event()
         self._version: Version | None = None
-        self._recorder = Recorder(self._store.history)
+        self._recorder = HistoryRecorder(self._store.history)
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
         self._parts = RestartedParts(
@@ -141,7 +141,7 @@ class Watch:
         self._sends_from = inf
         self._trimmed_at = -inf
         self._outages = OutageFinder()
-        self.findings = Findings()
+        self.findings = WatchFindings()
 
     def close(self) -> None:
         self._store.close()
@@ -186,9 +186,9 @@ class Watch:
         self._has_directory.set()
         self._report_trouble("directory", "")
 
-    def _new_exchange(self) -> Exchange:
+    def _new_exchange(self) -> DaySync:
         store = self._store
-        return Exchange(store.history, store.origin, store.position().clock.sure_at)
+        return DaySync(store.history, store.origin, store.position().clock.sure_at)
 
     def _report_trouble(self, part: str, reason: str) -> None:
         """Print the error of a part of the watch if it has changed; "" means that it works."""
@@ -235,13 +235,13 @@ class Watch:
                     self._store = open_store(self._settings.file, _print_status, findings.damage)
                     self._event_time = -inf
                     self._outages = OutageFinder()
-                    self._recorder = Recorder(self._store.history)
+                    self._recorder = HistoryRecorder(self._store.history)
                     findings.damage = ""
                     findings.judgement = Judgement()
                     findings.heard_at = -inf
                 async with connected(self._login) as connection, refusals(self._login):
                     report = partial(self._report_trouble, "history")
-                    sharing = Sharing(
+                    sharing = HistorySharing(
                         connection, partial(refusals, self._login), self._new_exchange, report
                     )
                     await self._work(Listener(connection), sharing)
@@ -254,7 +254,7 @@ class Watch:
                 findings.listener = None
             await asyncio.sleep(backoff.seconds())
 
-    async def _work(self, listener: Listener, sharing: Sharing) -> None:
+    async def _work(self, listener: Listener, sharing: HistorySharing) -> None:
         """Check whether the broker has lost the stream, then read and judge until an error."""
         position = self._store.position()
         has_read_before = position.offset >= 0
@@ -309,7 +309,7 @@ class Watch:
 
     # ---- judging ---------------------------------------------------------------------------------
 
-    async def _judge_forever(self, listener: Listener, sharing: Sharing) -> None:
+    async def _judge_forever(self, listener: Listener, sharing: HistorySharing) -> None:
         was_active = None
         while True:
             asked_at = time.time()

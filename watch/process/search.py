@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from router.core.directory.version import Content
 from router.observe.events import MessageEvent
-from watch.api import IDS_MAX, OVERDUE, WAITING, Events, IndexedEvent, Query, Unread
-from watch.process.metrics import Findings
+from watch.api import IDS_MAX, OVERDUE, WAITING, Events, IndexedEvent, Query, UnreadEvents
+from watch.process.metrics import WatchFindings
 from watch.process.store import Store
 from watch.traces.dates import DAY_SECONDS
 from watch.traces.filters import party_filters, period_of
@@ -30,7 +30,7 @@ class _Message(NamedTuple):
     vhost: str = ""
 
 
-def search(store: Store, findings: Findings, query: Query) -> Events:
+def search(store: Store, findings: WatchFindings, query: Query) -> Events:
     """Return the answer to a query. Raises the errors of `Store`."""
     index = store.index
     now = time.time()
@@ -47,7 +47,7 @@ def search(store: Store, findings: Findings, query: Query) -> Events:
     return replace(found, coverage=index.coverage(now, findings.hears), now=now)
 
 
-def _in_state(store: Store, findings: Findings, state: str) -> Iterator[_Message]:
+def _in_state(store: Store, findings: WatchFindings, state: str) -> Iterator[_Message]:
     """Yield the messages in a state, newest first."""
     if state not in (OVERDUE, WAITING):
         # Counted from the newest, so a new failure can make an answer repeat one, but not skip one.
@@ -105,7 +105,7 @@ def _events_of(store: Store, messages: Iterator[_Message]) -> Events:
         answer = store.index.find(ids, since, answer.unread.before, belongs)
         older = {_key(each): each for each in answer.events if not each.event.references}
         events = sorted((older | own).values(), key=lambda each: each.number)
-    unread = Unread(newest[-1].place, following.at) if following else None
+    unread = UnreadEvents(newest[-1].place, following.at) if following else None
     return replace(answer, events=events, unread=unread)
 
 

@@ -23,7 +23,7 @@ from storage.database import BUSY_SECONDS, connect, transaction
 from storage.migrations import LaterFile
 from watch.history import daily
 from watch.history.counting import Tally
-from watch.history.coverage import Batch, Coverage
+from watch.history.coverage import BatchTimes, HistoryCoverage
 from watch.history.tables import History
 from watch.history.vocabulary import NO_NAMES, Vocabulary
 from watch.process.clock import SureClock
@@ -192,7 +192,7 @@ class Store:
         taken: Taken,
         client_of: ClientOf,
         tally: Tally,
-        coverage: Coverage,
+        coverage: HistoryCoverage,
     ) -> None:
         step = 1
         events = []
@@ -209,7 +209,7 @@ class Store:
                 stamp = Stamp.of(entry.key)
                 step = position.time.hear(stamp)
                 dates = tuple(each.at.timestamp() for each in (*events[:1], *events[-1:]))
-                batch = Batch(stamp, entry.clock_at, entry.routing_seconds, dates)
+                batch = BatchTimes(stamp, entry.clock_at, entry.routing_seconds, dates)
                 is_uncounted = coverage.hear(batch, time.time(), tally.history)
         except ValueError:  # msgspec's errors too
             taken.unreadable += 1

@@ -88,7 +88,8 @@ ALTER TABLE newest ADD COLUMN covered_from;
 """The migration steps of the watch's file.
 
 - The tables `trace_…` have the events, as log lines (`watch.traces.index`). So a new field needs no
-  step. `trace_block.places` has each line's number, counted from the pack's first.
+  step. `trace_block.places` has each line's number, counted from the chunk's first.
+- What the code calls a chunk is stored as `pack`, and a partition as `shelf`.
 - `event`, `event_layout` and `term` have the events of an earlier format, until the watch opens the
   file (`watch.traces.event_rows`).
 - `newest.number` is that of the last event. It starts at the epoch time in microseconds, so it

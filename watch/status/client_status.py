@@ -20,12 +20,12 @@ from router.core.directory.version import Content
 from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
 from router.core.protocol.traffic import TRAFFIC_OF_USE_CASE, Traffic
 from watch.api import ClientStatus
-from watch.status.failures import Failure
+from watch.status.failures import FailureStreak
 from watch.status.outages import (
     RECIPIENTS_SHOWN,
     SETTLING_SECONDS,
-    Fault,
     InboxFacts,
+    OutageFault,
     Pending,
     failing_runs,
 )
@@ -169,7 +169,7 @@ def judge(
     acknowledged_at: Mapping[ClientKey, float],
     now: float,
     wall: float,
-    failures: Iterable[Failure] = (),
+    failures: Iterable[FailureStreak] = (),
     *,
     returning_cases: Container[ClientKey] = (),
 ) -> Judgement:
@@ -287,7 +287,7 @@ class _Inbox:
         self.is_returning = seen is not None and seen.is_returning
         self.returns_cases = False
         self._late_recipients: set[str] = set()
-        self.failures: list[Failure] = []
+        self.failures: list[FailureStreak] = []
         self._others_in_inbox = 0
         self._case_hashes: set[int] = set()
         self._earlier_until = acknowledged_at - RECOVERED_SECONDS
@@ -420,9 +420,11 @@ class _Inbox:
             return False  # cases overtake a backlog of positions
         return self._length >= max(BACKLOG_MESSAGES, self._counted_others)
 
-    def _rejections(self) -> list[Failure]:
+    def _rejections(self) -> list[FailureStreak]:
         runs = failing_runs(self.failures, self._now)
-        return [each for blame in runs if blame.fault is Fault.REJECTED for each in runs[blame]]
+        return [
+            each for blame in runs if blame.fault is OutageFault.REJECTED for each in runs[blame]
+        ]
 
     def facts(self, vhost: str) -> InboxFacts:
         """Return what decides on pages, given the messages that were added."""

@@ -55,7 +55,7 @@ class DeliveredCase(Struct, frozen=True, gc=False):
     stamp: float
 
 
-class Failure(Struct, frozen=True, gc=False):
+class FailureStreak(Struct, frozen=True, gc=False):
     """Consecutive messages of one type that a recipient has rejected, or that have expired."""
 
     vhost: str
@@ -120,9 +120,9 @@ class FailureTable:
             (vhost, reader, recipient, key),
         )
 
-    def all(self) -> list[Failure]:
-        query = f"SELECT {', '.join(Failure.__struct_fields__)} FROM failure"  # noqa: S608
-        return list(starmap(Failure, self._execute(query)))
+    def all(self) -> list[FailureStreak]:
+        query = f"SELECT {', '.join(FailureStreak.__struct_fields__)} FROM failure"  # noqa: S608
+        return list(starmap(FailureStreak, self._execute(query)))
 
     def trim(self, now: float) -> None:
         """Drop the rows beyond the limits of age and number."""

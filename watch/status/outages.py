@@ -18,7 +18,7 @@ from router.core.directory.clients import Client
 from router.core.protocol.overdue import Reason
 from router.core.protocol.party_ids import is_well_formed
 from router.observe.metrics import OTHER
-from watch.status.failures import WHOLE_HUB_PARTIES, Failure
+from watch.status.failures import WHOLE_HUB_PARTIES, FailureStreak
 
 STUCK_SECONDS: Final = 130.0
 """Two minutes in which a backlog may go, and the time that the broker needs to count that."""
@@ -34,7 +34,7 @@ RECIPIENTS_SHOWN: Final = 5
 _ABSENT: Final = (Reason.NOT_CONNECTED, Reason.LINK_DOWN, Reason.NOT_READING)
 
 
-class Fault(StrEnum):
+class OutageFault(StrEnum):
     """What has happened to the messages of an outage."""
 
     UNREAD = "unread"
@@ -45,10 +45,10 @@ class Fault(StrEnum):
     REJECTED = "rejected"
 
 
-class Blame(NamedTuple):
+class OutageKey(NamedTuple):
     """What tells the outages of one inbox apart. `party` is "" for the client as a whole."""
 
-    fault: Fault
+    fault: OutageFault
     party: str = ""
 
 
@@ -76,7 +76,7 @@ class InboxFacts(Struct, frozen=True):
     vhost: str
     reason: Reason
     pending: Sequence[Pending]
-    failures: Sequence[Failure]
+    failures: Sequence[FailureStreak]
     untracked: int
     """How many messages in a stalled inbox are no positions, and are unknown to the watch."""
     has_broken_link: bool
@@ -86,12 +86,12 @@ class InboxFacts(Struct, frozen=True):
         return self.vhost, self.client.id
 
 
-class Outage(Struct, frozen=True):
+class ClientOutage(Struct, frozen=True):
     """One page. `recipients` has the first few parties concerned, if a whole partner hub fails."""
 
     client: Client
     vhost: str
-    blame: Blame
+    blame: OutageKey
     reason: Reason
     messages: int
     recipients: tuple[str, ...]
@@ -104,19 +104,19 @@ class Trouble(Struct, frozen=True, gc=False):
     """
 
     client: str
-    fault: Fault
+    fault: OutageFault
     age_seconds: float
     ended_seconds_ago: float = 0.0
 
 
-class _History(Struct, gc=False):
+class _EarlierRounds(Struct, gc=False):
     """What earlier rounds have seen of a pending message."""
 
     first_seen_monotonic: float = inf
     unread_at: float = -inf
     has_left: bool = False
     is_given_back: bool = False
-    blame: Blame | None = None
+    blame: OutageKey | None = None
 
     @property
     def names_party(self) -> bool:
@@ -134,19 +134,21 @@ class OutageFinder:
     """
 
     def __init__(self) -> None:
-        self._histories: dict[int, _History] = {}
+        self._histories: dict[int, _EarlierRounds] = {}
         self._untracked_since: dict[tuple[str, str], float] = {}
         self._hub_silent_at: dict[tuple[str, str], float] = {}
         self._rounds: deque[tuple[float, float]] = deque()
         """The monotonic time and the event time of each round of the last `STUCK_SECONDS`."""
         self._unread_too_long_before = -inf
         self._first_round_at: float | None = None
-        self._runs: dict[tuple[str, str, Blame], float] = {}
+        self._runs: dict[tuple[str, str, OutageKey], float] = {}
         """When each run of failures that was an outage in the last round last failed."""
         self.troubles: list[Trouble] = []
-        self.unserved: set[tuple[str, Fault]] = set()
+        self.unserved: set[tuple[str, OutageFault]] = set()
 
-    def find(self, inboxes: Sequence[InboxFacts], now: float, monotonic: float) -> list[Outage]:
+    def find(
+        self, inboxes: Sequence[InboxFacts], now: float, monotonic: float
+    ) -> list[ClientOutage]:
         """Return the outages of all clients, except test clients and blocked ones."""
         # Event time runs slow on an overloaded hub. That excuses a late acknowledgement, but not an
         # unread message, because a client needs no worker to read its inbox.
@@ -181,16 +183,16 @@ class OutageFinder:
             for each in inbox.pending
         )
         if is_unread or inbox.reason in _ABSENT:
-            self.unserved.add((inbox.client.id, Fault.UNREAD))
+            self.unserved.add((inbox.client.id, OutageFault.UNREAD))
 
     def _note_runs(
-        self, inbox: InboxFacts, before: Mapping[tuple[str, str, Blame], float], now: float
+        self, inbox: InboxFacts, before: Mapping[tuple[str, str, OutageKey], float], now: float
     ) -> None:
         """Note the runs of failures that are new, or have grown since the round before."""
         for blame, run in _stuck_runs(inbox.failures, now):
             key = *inbox.key, blame
             failed_at = self._runs[key] = max(each.failed_at for each in run)
-            if blame.fault is Fault.REJECTED:
+            if blame.fault is OutageFault.REJECTED:
                 self.unserved.add((inbox.client.id, blame.fault))
             if self._first_round_at is None or failed_at == before.get(key):
                 continue
@@ -203,15 +205,15 @@ class OutageFinder:
                 Trouble(inbox.client.id, blame.fault, now - came_at, ended_seconds_ago)
             )
 
-    def _note_lasting(self, inbox: InboxFacts, fault: Fault, age_seconds: float) -> None:
+    def _note_lasting(self, inbox: InboxFacts, fault: OutageFault, age_seconds: float) -> None:
         """Note a message that is stuck now. Only the first, which is the oldest, is a trouble."""
         key = inbox.client.id, fault
         if not self.troubles or (self.troubles[-1].client, self.troubles[-1].fault) != key:
             self.troubles.append(Trouble(*key, age_seconds))
         self.unserved.add(key)
 
-    def _history_of(self, message: Pending, now: float, monotonic: float) -> _History:
-        history = self._histories.get(message.rowid) or _History()
+    def _history_of(self, message: Pending, now: float, monotonic: float) -> _EarlierRounds:
+        history = self._histories.get(message.rowid) or _EarlierRounds()
         # A message that was seen unread stays so while the broker does not answer.
         if message.has_evidence:
             history.first_seen_monotonic = min(history.first_seen_monotonic, monotonic)
@@ -221,23 +223,25 @@ class OutageFinder:
             history.unread_at = now
         return history
 
-    def _outages_of(self, inbox: InboxFacts, now: float) -> Iterator[Outage]:
+    def _outages_of(self, inbox: InboxFacts, now: float) -> Iterator[ClientOutage]:
         client = inbox.client
-        counts = defaultdict[Blame, Counter[str]](Counter)
+        counts = defaultdict[OutageKey, Counter[str]](Counter)
         for blame, recipient, messages in self._stuck(inbox, now):
             if blame.party == client.id or not client.speaks_for:
-                blame = Blame(blame.fault)
+                blame = OutageKey(blame.fault)
             elif blame.party and blame not in counts and len(counts) >= PARTIES_MAX:
-                blame = Blame(blame.fault, OTHER)
+                blame = OutageKey(blame.fault, OTHER)
             elif blame.party:
-                blame = Blame(blame.fault, _label_of(blame.party, client))
+                blame = OutageKey(blame.fault, _label_of(blame.party, client))
             counts[blame][_label_of(recipient, client)] += messages
         for blame, of_recipient in counts.items():
             others = [each for each in of_recipient if each not in (client.id, blame.party)]
             shown = tuple(others[:RECIPIENTS_SHOWN])
-            yield Outage(client, inbox.vhost, blame, inbox.reason, of_recipient.total(), shown)
+            yield ClientOutage(
+                client, inbox.vhost, blame, inbox.reason, of_recipient.total(), shown
+            )
 
-    def _stuck(self, inbox: InboxFacts, now: float) -> Iterator[tuple[Blame, str, int]]:
+    def _stuck(self, inbox: InboxFacts, now: float) -> Iterator[tuple[OutageKey, str, int]]:
         """Yield the blame, the recipient and the number of messages that have not got through."""
         silent = {
             each.recipient for each in inbox.pending if not (each.is_skipped or each.is_unread)
@@ -252,8 +256,8 @@ class OutageFinder:
                 continue
             if now - history.unread_at < SETTLING_SECONDS:
                 if not history.has_left:
-                    self._note_lasting(inbox, Fault.UNREAD, message.age_seconds)
-                yield Blame(Fault.UNREAD), message.recipient, 1
+                    self._note_lasting(inbox, OutageFault.UNREAD, message.age_seconds)
+                yield OutageKey(OutageFault.UNREAD), message.recipient, 1
             elif history.has_left and message.is_late:
                 # A silent partner hub also answers for the cases that were young when it recovered.
                 if is_hub_silent and not (message.is_skipped or history.names_party):
@@ -261,7 +265,7 @@ class OutageFinder:
                 is_new = history.blame is None and self._was_young_at_start(came_at)
                 history.blame = history.blame or self._blame_for_silence(inbox, message, now)
                 if not message.is_skipped:
-                    self._note_lasting(inbox, Fault.UNACKNOWLEDGED, message.age_seconds)
+                    self._note_lasting(inbox, OutageFault.UNACKNOWLEDGED, message.age_seconds)
                 elif is_new:
                     self.troubles.append(
                         Trouble(inbox.client.id, history.blame.fault, message.age_seconds)
@@ -273,8 +277,8 @@ class OutageFinder:
 
         untracked_seconds = now - self._untracked_since.get(inbox.key, now)
         if untracked_seconds >= STUCK_SECONDS:
-            self._note_lasting(inbox, Fault.UNREAD, untracked_seconds)
-            yield Blame(Fault.UNREAD), inbox.client.id, inbox.untracked
+            self._note_lasting(inbox, OutageFault.UNREAD, untracked_seconds)
+            yield OutageKey(OutageFault.UNREAD), inbox.client.id, inbox.untracked
 
     def _was_young_at_start(self, came_at: float) -> bool:
         """Return whether no earlier process can have found a message stuck."""
@@ -289,12 +293,12 @@ class OutageFinder:
         late = (each for each in inbox.pending if each.is_late and each is not case)
         return None if any(each.recipient == case.recipient for each in late) else case
 
-    def _blame_for_silence(self, inbox: InboxFacts, message: Pending, now: float) -> Blame:
+    def _blame_for_silence(self, inbox: InboxFacts, message: Pending, now: float) -> OutageKey:
         came_at = now - message.age_seconds
         if came_at <= self._hub_silent_at.get(inbox.key, -inf):
-            return Blame(Fault.UNACKNOWLEDGED)
-        fault = Fault.SKIPPED if message.is_skipped else Fault.UNACKNOWLEDGED
-        return Blame(fault, message.recipient)
+            return OutageKey(OutageFault.UNACKNOWLEDGED)
+        fault = OutageFault.SKIPPED if message.is_skipped else OutageFault.UNACKNOWLEDGED
+        return OutageKey(fault, message.recipient)
 
 
 def _label_of(recipient: str, client: Client) -> str:
@@ -302,29 +306,33 @@ def _label_of(recipient: str, client: Client) -> str:
     return recipient if recipient == client.id or is_well_formed(recipient) else OTHER
 
 
-def failing_runs(failures: Sequence[Failure], now: float) -> dict[Blame, list[Failure]]:
+def failing_runs(
+    failures: Sequence[FailureStreak], now: float
+) -> dict[OutageKey, list[FailureStreak]]:
     """Return those failures of one inbox that are more than a single bad case, by their blame."""
     rejecting = {each.recipient for each in failures if not (each.has_expired or each.is_isolated)}
-    runs = defaultdict[Blame, list[Failure]](list)
+    runs = defaultdict[OutageKey, list[FailureStreak]](list)
     for failure in failures:
         if failure.has_expired:
-            blame = Blame(Fault.UNREAD)
+            blame = OutageKey(OutageFault.UNREAD)
         elif len(rejecting) >= WHOLE_HUB_PARTIES and not failure.is_isolated:
-            blame = Blame(Fault.REJECTED)
+            blame = OutageKey(OutageFault.REJECTED)
         else:
-            blame = Blame(Fault.REJECTED, failure.recipient)
+            blame = OutageKey(OutageFault.REJECTED, failure.recipient)
         runs[blame].append(failure)
     return {blame: run for blame, run in runs.items() if _is_failing(run, now)}
 
 
-def _stuck_runs(failures: Sequence[Failure], now: float) -> Iterator[tuple[Blame, list[Failure]]]:
+def _stuck_runs(
+    failures: Sequence[FailureStreak], now: float
+) -> Iterator[tuple[OutageKey, list[FailureStreak]]]:
     """Yield those failing runs that have lasted long enough for an outage."""
     for blame, run in failing_runs(failures, now).items() if failures else ():
         if now - min(each.first_stamp for each in run) >= STUCK_SECONDS:
             yield blame, run
 
 
-def _is_failing(run: Sequence[Failure], now: float) -> bool:
+def _is_failing(run: Sequence[FailureStreak], now: float) -> bool:
     began_at = min(each.first_stamp for each in run)
     failed_at = max(each.failed_at for each in run)
     if run[0].has_expired and failed_at - began_at < EXPIRING_SECONDS:

@@ -11,17 +11,17 @@ from typing import Final
 import msgspec
 
 from router.observe.events import MessageEvent
-from watch.api import IndexedEvent, Unread
+from watch.api import IndexedEvent, UnreadEvents
+from watch.traces.chunks import Numbered
 from watch.traces.dates import Dates, believed
-from watch.traces.packs import Numbered
 
 ANSWER_BYTES: Final = 10 * 1024**2
 """An answer ends with the event at which it has this size. One event can name 1 200 ids."""
 SEARCH_SECONDS: Final = 2.0
-"""A search ends with the pack at which it has taken so long, well before its caller gives up."""
+"""A search ends with the chunk at which it has taken so long, well before its caller gives up."""
 
 
-class Answer:
+class FoundEvents:
     """The events that have been found so far."""
 
     def __init__(self, most: int) -> None:
@@ -37,16 +37,16 @@ class Answer:
 
     def search(
         self,
-        packs: Iterable[tuple[Dates, list[Numbered]]],
+        chunks: Iterable[tuple[Dates, list[Numbered]]],
         passes: Callable[[MessageEvent], bool],
         before: int,
-    ) -> Unread | None:
-        """Add the events of `packs` that pass, newest first. Return what is left unread, if any."""
+    ) -> UnreadEvents | None:
+        """Add the events of `chunks` that pass, newest first. Return any rest that is unread."""
         ends_at = time.perf_counter() + SEARCH_SECONDS
-        for pack, events in packs:
+        for chunk, events in chunks:
             for number, event in events:
                 if number < before and passes(event) and self.add(number, event):
-                    return Unread(number, believed(event.at.timestamp(), pack.heard_at))
+                    return UnreadEvents(number, believed(event.at.timestamp(), chunk.heard_at))
             if time.perf_counter() > ends_at:
-                return Unread(pack.first, believed(pack.first_at, pack.heard_at))
+                return UnreadEvents(chunk.first, believed(chunk.first_at, chunk.heard_at))
         return None

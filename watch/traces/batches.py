@@ -1,4 +1,4 @@
-"""Keeps the newest events as plain log lines, until there are enough for a pack."""
+"""Keeps the newest events as plain log lines, until there are enough for a chunk."""
 
 import sqlite3
 from collections.abc import Iterator, Sequence
@@ -7,8 +7,8 @@ from typing import Final
 import msgspec
 
 from router.observe.events import MessageEvent, decode_events
+from watch.traces.chunks import Numbered
 from watch.traces.dates import Dates
-from watch.traces.packs import Numbered
 
 _encode_lines: Final = msgspec.json.Encoder().encode_lines
 

@@ -1,6 +1,6 @@
 """Says which dates of stored events can be believed, although any clock may be wrong. No I/O.
 
-A pack has two dates: when the watch stored it, and when the routers say that its events happened.
+A chunk has two dates: when the watch stored it, and when the routers say that its events happened.
 A clock is taken to be wrong for less than an hour. In doubt, events are kept longer, and the watch
 claims a shorter period (docs/delivery/history.md#wrong-clocks). All times are epoch seconds.
 """
@@ -14,11 +14,11 @@ DAY_SECONDS: Final = 86_400.0
 SKEW_SECONDS: Final = 60.0
 """Two clocks that differ by less are both right."""
 LAG_SECONDS: Final = DAY_SECONDS + 2 * HOUR_SECONDS
-"""The age of the oldest events that a watch expects: the stream keeps a day, and a pack an hour."""
+"""The age of the oldest events that a watch expects: the stream keeps a day, a chunk an hour."""
 
 
 class Dates(NamedTuple):
-    """The numbers and times of a pack, or of a batch that waits for one.
+    """The numbers and times of a chunk, or of a batch that waits for one.
 
     `heard_at` is by the watch's clock. `first_at` and `last_at` are by those of the routers.
     """
@@ -40,38 +40,38 @@ def believed(at: float, heard_at: float) -> float:
     return at if agree(at, heard_at) else heard_at
 
 
-def start_of(packs: Iterable[Dates], now: float) -> float:
-    """Return a time, not after `now`, since which all events are in `packs` (oldest first)."""
+def start_of(chunks: Iterable[Dates], now: float) -> float:
+    """Return a time, not after `now`, since which all events are in `chunks` (oldest first)."""
     start = now
-    for pack in packs:
-        if agree(pack.first_at, pack.heard_at) and pack.first_at <= now:
-            return min(start, pack.first_at)
-        start = min(start, max(pack.first_at, pack.heard_at))
+    for chunk in chunks:
+        if agree(chunk.first_at, chunk.heard_at) and chunk.first_at <= now:
+            return min(start, chunk.first_at)
+        start = min(start, max(chunk.first_at, chunk.heard_at))
     return start
 
 
-def end_of(packs: Iterable[Dates], limit: float) -> float | None:
+def end_of(chunks: Iterable[Dates], limit: float) -> float | None:
     """Return the time of the newest event, ignoring times that are after `limit` or were ahead."""
-    past = [pack for pack in packs if min(pack.last_at, pack.heard_at) <= limit + SKEW_SECONDS]
-    timely = [pack for pack in past if pack.last_at <= pack.heard_at + SKEW_SECONDS]
-    return max((min(pack.last_at, pack.heard_at) for pack in timely or past), default=None)
+    past = [chunk for chunk in chunks if min(chunk.last_at, chunk.heard_at) <= limit + SKEW_SECONDS]
+    timely = [chunk for chunk in past if chunk.last_at <= chunk.heard_at + SKEW_SECONDS]
+    return max((min(chunk.last_at, chunk.heard_at) for chunk in timely or past), default=None)
 
 
-def last_expired(packs: Iterable[Dates], kept_from: float, now: float) -> int:
-    """Return the number up to which `packs` (oldest first) are older than `kept_from`, or 0.
+def last_expired(chunks: Iterable[Dates], kept_from: float, now: float) -> int:
+    """Return the number up to which `chunks` (oldest first) are older than `kept_from`, or 0.
 
-    A pack that is dated too early takes no older pack with it. Packs that are dated too late hold
-    up the others only until more hours of expired packs lie behind them.
+    A chunk that is dated too early takes no older chunk with it. Chunks that are dated too late
+    hold up the others only until more hours of expired chunks lie behind them.
     """
 
-    def has_expired(pack: Dates) -> bool:
-        return pack.heard_at < kept_from and not kept_from <= pack.last_at <= now
+    def has_expired(chunk: Dates) -> bool:
+        return chunk.heard_at < kept_from and not kept_from <= chunk.last_at <= now
 
     last = 0
     hours_in_the_way: set[float] = set()
-    for is_expired, group in groupby(packs, has_expired):
+    for is_expired, group in groupby(chunks, has_expired):
         run = list(group)
-        times = [pack.heard_at for pack in run]
+        times = [chunk.heard_at for chunk in run]
         hours = {time // HOUR_SECONDS for time in times}
         if not is_expired:
             hours_in_the_way |= hours

@@ -1,8 +1,8 @@
 """The watch's searchable index: the events of all messages of the last `watch.trace_days`.
 
 Each event is stored once, under the next number. New events wait as plain log lines until there are
-enough for a compressed pack (`watch.traces.packs`). A search reads all that wait, and of the packs
-only the blocks that may match.
+enough for a compressed chunk (`watch.traces.chunks`). A search reads all that wait, and of the
+chunks only the blocks that may match.
 
 Events are dated by the watch's clock, and go as `watch.traces.retention` says. Whatever is missing
 is in `coverage`, so no search takes it for never sent.
@@ -22,8 +22,9 @@ from router.observe.events import Action, MessageEvent
 from storage.database import transaction
 from watch.api import MOST_EVENTS, Coverage, Events, Gap, Query
 from watch.traces import event_rows
-from watch.traces.answer_limits import Answer
+from watch.traces.answer_limits import FoundEvents
 from watch.traces.batches import Batches
+from watch.traces.chunks import CASE_END_LENGTH, ID_FIELDS, Chunks, Condition, any_of, needle_of
 from watch.traces.clock_steps import ClockSteps
 from watch.traces.dates import (
     DAY_SECONDS,
@@ -36,7 +37,6 @@ from watch.traces.dates import (
 )
 from watch.traces.filters import event_test, period_of
 from watch.traces.gaps import JOINED_SECONDS, Gaps
-from watch.traces.packs import CASE_END_LENGTH, ID_FIELDS, Condition, Packs, any_of, needle_of
 from watch.traces.parties import (
     PARTIES,
     hints_asked_by,
@@ -45,17 +45,17 @@ from watch.traces.parties import (
     named_partners,
     party_test,
 )
+from watch.traces.partitions import POSITION_USE_CASES
 from watch.traces.retention import Retention
-from watch.traces.shelves import POSITION_USE_CASES
-from watch.traces.terms import Kind
+from watch.traces.terms import TermKind
 
 BYTES_MAX: Final = 14 * 1024**3
 """The size limit of the file, with the history (docs/how-to/scale.md#the-watchs-disk)."""
-PACK_EVENTS: Final = 4096
-PACK_BYTES: Final = 4 * 1024**2
-"""Large events make a pack sooner, because a search may have a whole pack in memory."""
-PACK_SECONDS: Final = 3600.0
-"""Events wait no longer for a pack, because only packs are deleted when their time has come."""
+CHUNK_EVENTS: Final = 4096
+CHUNK_BYTES: Final = 4 * 1024**2
+"""Large events make a chunk sooner, because a search may have a whole chunk in memory."""
+CHUNK_SECONDS: Final = 3600.0
+"""Events wait no longer for a chunk, because only chunks are deleted when their time has come."""
 TRIM_SECONDS: Final = 0.25
 """A trim begins no further step after this time, because the watch does nothing else meanwhile."""
 MOST_PARTIES: Final = 2000
@@ -63,7 +63,11 @@ MOST_PARTIES: Final = 2000
 GAP_MARGIN_SECONDS: Final = 60.0
 """Lost events of one worker may be older than the last stored event, which is another worker's."""
 
-_KIND_OF_FIELD: Final = {"sender": Kind.SENDER, "client": Kind.SENDER, "recipient": Kind.RECIPIENT}
+_KIND_OF_FIELD: Final = {
+    "sender": TermKind.SENDER,
+    "client": TermKind.SENDER,
+    "recipient": TermKind.RECIPIENT,
+}
 _main_ids: Final = attrgetter(*ID_FIELDS)
 
 
@@ -81,11 +85,11 @@ class Index:
         """`lost_periods` gives the times between two others whose events never reached a watch."""
         self._lost_periods = lost_periods
         self._database = database
-        self._packs = Packs(database)
+        self._chunks = Chunks(database)
         self._batches = Batches(database)
         self._gaps = Gaps(database)
         self._clock = ClockSteps()
-        self.retention = Retention(database, self._packs, self._gaps)
+        self.retention = Retention(database, self._chunks, self._gaps)
 
     @property
     def numbering(self) -> int:
@@ -116,13 +120,13 @@ class Index:
         """Take over the events of an earlier format, in steps that each survive a kill."""
         while self._value("SELECT min(number) FROM event"):
             with transaction(self._database):
-                self._add(*event_rows.take_oldest(self._database, PACK_EVENTS))
+                self._add(*event_rows.take_oldest(self._database, CHUNK_EVENTS))
 
     def _add(self, first: int, heard_at: float, events: Sequence[MessageEvent]) -> None:
         last = first + len(events) - 1
-        self._pack_if_due(first - 1, heard_at)
+        self._chunk_if_due(first - 1, heard_at)
         self._batches.add(first, heard_at, events)
-        self._pack_if_due(last, heard_at)
+        self._chunk_if_due(last, heard_at)
         self._database.execute(
             "UPDATE newest SET number = max(number, ?), heard_at = ?",
             (last, min(heard_at, events[-1].at.timestamp())),
@@ -133,13 +137,13 @@ class Index:
             {"first": first, "at": min(heard_at, events[0].at.timestamp())},
         )
 
-    def _pack_if_due(self, last: int, now: float) -> None:
-        """Turn the waiting events, which end with the number `last`, into a pack if it is time."""
+    def _chunk_if_due(self, last: int, now: float) -> None:
+        """Turn the waiting events, which end with the number `last`, into a chunk if it is time."""
         if oldest := self._batches.oldest():
             first, heard_at = oldest
-            is_full = last + 1 - first >= PACK_EVENTS or self._batches.added_bytes >= PACK_BYTES
-            if is_full or abs(now - heard_at) > PACK_SECONDS:
-                self._packs.add(*self._batches.take_all())
+            is_full = last + 1 - first >= CHUNK_EVENTS or self._batches.added_bytes >= CHUNK_BYTES
+            if is_full or abs(now - heard_at) > CHUNK_SECONDS:
+                self._chunks.add(*self._batches.take_all())
 
     def _read_clock(self, now: float) -> None:
         """If the clock has been set, date again what was dated by its doubtful readings."""
@@ -147,7 +151,7 @@ class Index:
         seconds = clock.read(now, self.last + 1)
         if not seconds:
             return
-        self._packs.move_dates(clock.first_doubtful, seconds)
+        self._chunks.move_dates(clock.first_doubtful, seconds)
         self._batches.move_dates(clock.first_doubtful, seconds)
         began = now - clock.doubtful_seconds
         self._database.execute(
@@ -199,7 +203,7 @@ class Index:
         kept_from = sure_at - days * DAY_SECONDS
         with transaction(self._database):
             self._read_clock(now)
-            self._pack_if_due(self.last, now)
+            self._chunk_if_due(self.last, now)
             self._database.execute(
                 "UPDATE newest SET covered_from = ? WHERE covered_from IS NULL", (now,)
             )
@@ -235,11 +239,11 @@ class Index:
                 noted = max(noted, now - DAY_SECONDS)
             return float(min(now, max(noted, heard_at)))
         start = start_of(self._dates(), now)
-        # The last pack that was deleted may overlap with the oldest that is left.
+        # The last chunk that was deleted may overlap with the oldest that is left.
         return max(start, noted) if noted <= min(now, oldest.heard_at) else start
 
     def _dates(self) -> Iterator[Dates]:
-        yield from self._packs.dates()
+        yield from self._chunks.dates()
         yield from self._batches.dates()
 
     def find(
@@ -261,11 +265,11 @@ class Index:
 
         with self._snapshot():
             before = self.last + 1 if before is None else before
-            condition = any_of((Kind.ID, each) for each in ids)
-            packed = self._packs.newest_first([condition], (since, inf), before)
-            answer = Answer(MOST_EVENTS)
+            condition = any_of((TermKind.ID, each) for each in ids)
+            compressed = self._chunks.newest_first([condition], (since, inf), before)
+            answer = FoundEvents(MOST_EVENTS)
             unread = answer.search(
-                chain(self._batches.newest_first(before), packed), has_id, before
+                chain(self._batches.newest_first(before), compressed), has_id, before
             )
             found = answer.events[::-1]
             return Events(self.oldest, self.last, found, self.numbering, unread=unread)
@@ -282,10 +286,12 @@ class Index:
             # The index has no terms for these values.
             unindexed = query.vhost, [query.ending] if query.ending else []
             needles = [list(map(needle_of, values)) for values in unindexed if values]
-            packed = self._packs.newest_first(conditions, period_of(query, now), before, needles)
-            answer = Answer(query.most)
-            packs = chain(self._batches.newest_first(before), packed)
-            unread = answer.search(packs, event_test(query, content, now), before)
+            compressed = self._chunks.newest_first(
+                conditions, period_of(query, now), before, needles
+            )
+            answer = FoundEvents(query.most)
+            chunks = chain(self._batches.newest_first(before), compressed)
+            unread = answer.search(chunks, event_test(query, content, now), before)
             return Events(self.oldest, self.last, answer.events, self.numbering, unread=unread)
 
     def following(self, after: int, most: int) -> Events:
@@ -299,8 +305,8 @@ class Index:
             last = self.last
             if not oldest <= after <= last:
                 after = oldest - 1
-            answer = Answer(most)
-            events = chain(self._packs.oldest_first(after), self._batches.oldest_first(after))
+            answer = FoundEvents(most)
+            events = chain(self._chunks.oldest_first(after), self._batches.oldest_first(after))
             for number, event in events:
                 if number > after and answer.add(number, event):
                     break
@@ -313,30 +319,30 @@ class Index:
         """Return what an event must have if it is to pass the query's filters."""
         conditions = []
         if query.use_case:
-            conditions.append(any_of([(Kind.USE_CASE, query.use_case)]))
+            conditions.append(any_of([(TermKind.USE_CASE, query.use_case)]))
         if query.outcome:
-            conditions.append(any_of([(Kind.OUTCOME, query.outcome)]))
+            conditions.append(any_of([(TermKind.OUTCOME, query.outcome)]))
         if len(query.ending) >= CASE_END_LENGTH:
             case_end = query.ending[-CASE_END_LENGTH:]
-            conditions.append(any_of([(Kind.CASE_END, case_end), (Kind.ID, query.ending)]))
+            conditions.append(any_of([(TermKind.CASE_END, case_end), (TermKind.ID, query.ending)]))
         for key, fields in PARTIES.items():
             if name := getattr(query, key):
                 parties = self._parties_named(name, content)
                 if len(parties) <= MOST_PARTIES:
                     kinds = {_KIND_OF_FIELD[field] for field in fields}
-                    hints = product([Kind.PARTY_HINT], hints_asked_by(name, content))
+                    hints = product([TermKind.PARTY_HINT], hints_asked_by(name, content))
                     conditions.append(any_of(chain(product(kinds, parties), hints)))
         return conditions
 
     def _parties_named(self, name: str, content: Content) -> set[str]:
         # Clients can invent parties, so let SQLite reject most of them.
         pattern = "%" if named_partners(name, content) else like_pattern(name)
-        named = filter(party_test(name, content), self._packs.parties.like(pattern))
+        named = filter(party_test(name, content), self._chunks.parties.like(pattern))
         return {*islice(named, MOST_PARTIES + 1), *listed_ids(name, content.listings)}
 
     @contextmanager
     def _snapshot(self) -> Iterator[None]:
-        """Read one state of the file, although the writer moves events into packs meanwhile."""
+        """Read one state of the file, although the writer moves events into chunks meanwhile."""
         self._database.execute("SAVEPOINT reading")
         try:
             yield

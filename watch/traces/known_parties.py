@@ -21,8 +21,8 @@ class KnownParties:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def add(self, pack: int, parties: Counter[str]) -> set[str]:
-        """List the parties of a pack, the most frequent first. Return those that find no room."""
+    def add(self, chunk: int, parties: Counter[str]) -> set[str]:
+        """List the parties of a chunk, the most frequent first. Return those that find no room."""
         execute = self._database.execute
         short = [
             party
@@ -31,12 +31,12 @@ class KnownParties:
         ]
         query = """UPDATE trace_party SET pack = ?
             WHERE id IN (SELECT value FROM json_each(?)) RETURNING id"""
-        known = {party for (party,) in execute(query, (pack, msgspec.json.encode(short).decode()))}
+        known = {party for (party,) in execute(query, (chunk, msgspec.json.encode(short).decode()))}
         query = "SELECT count(*) FROM (SELECT 1 FROM trace_party LIMIT ?)"
         (count,) = execute(query, (MOST_KNOWN,)).fetchone()
         new = [party for party in short if party not in known][: MOST_KNOWN - count]
         self._database.executemany(
-            "INSERT OR REPLACE INTO trace_party VALUES (?, ?)", [(party, pack) for party in new]
+            "INSERT OR REPLACE INTO trace_party VALUES (?, ?)", [(party, chunk) for party in new]
         )
         return parties.keys() - {"", *known, *new}
 

@@ -11,13 +11,13 @@ from typing import Final
 
 from storage.database import transaction
 from watch.api import Gap
+from watch.traces.chunks import Chunks
 from watch.traces.dates import DAY_SECONDS, believed, last_expired
 from watch.traces.gaps import Gaps
-from watch.traces.packs import Packs
-from watch.traces.shelves import POSITIONS, owner_of
+from watch.traces.partitions import POSITIONS, owner_of
 
 STEP_BYTES: Final = 12 * 1024**2
-"""A step ends with the pack at which it has deleted so much."""
+"""A step ends with the chunk at which it has deleted so much."""
 LARGE_SHARE: Final = 1 / 50
 """A client is large if its events take more than this share of a full file."""
 ALL_LARGE_SHARE: Final = 1 / 8
@@ -27,27 +27,27 @@ ALL_LARGE_SHARE: Final = 1 / 8
 class Retention:
     """Each method but `used_bytes` yields after each step. Call none inside a transaction."""
 
-    def __init__(self, database: sqlite3.Connection, packs: Packs, gaps: Gaps) -> None:
+    def __init__(self, database: sqlite3.Connection, chunks: Chunks, gaps: Gaps) -> None:
         self._database = database
-        self._packs = packs
+        self._chunks = chunks
         self._gaps = gaps
 
     def drop_old(self, kept_from: float, now: float) -> Iterator[None]:
-        """Delete the packs that are older than `kept_from`."""
-        last = last_expired(self._packs.dates_until(kept_from), kept_from, now)
+        """Delete the chunks that are older than `kept_from`."""
+        last = last_expired(self._chunks.dates_until(kept_from), kept_from, now)
         while last and self._drop_for_all(last, STEP_BYTES):
             yield
 
     def drop_positions(self, followed_from: int, sure_at: float, now: float) -> Iterator[None]:
         """Delete the positions that are over a day old. None is older than `followed_from`."""
         kept_from = sure_at - DAY_SECONDS
-        last = last_expired(self._packs.dates_until(kept_from, followed_from), kept_from, now)
+        last = last_expired(self._chunks.dates_until(kept_from, followed_from), kept_from, now)
         if not last:
             return
-        shelves = self._packs.shelves_like(POSITIONS)
+        partitions = self._chunks.partitions_like(POSITIONS)
         while True:
             with transaction(self._database):
-                if not self._packs.drop_oldest(last, STEP_BYTES, shelves):
+                if not self._chunks.drop_oldest(last, STEP_BYTES, partitions):
                     self._follow_after(last)
                     return
             yield
@@ -56,16 +56,16 @@ class Retention:
         """Delete events until the file fits. `start` returns the time of its oldest event."""
         if self.used_bytes() <= bytes_max:
             return
-        sizes = Counter(self._packs.shelf_sizes())
+        sizes = Counter(self._chunks.partition_sizes())
         while (excess := self.used_bytes() - bytes_max) > 0:
             most_bytes = min(excess, STEP_BYTES)
-            if shelf := _shelf_to_thin(sizes, bytes_max):
+            if partition := _partition_to_thin(sizes, bytes_max):
                 with transaction(self._database):
-                    dropped = self._packs.drop_oldest(last, most_bytes, [shelf])
+                    dropped = self._chunks.drop_oldest(last, most_bytes, [partition])
                     if dropped:
-                        until = believed(dropped.pack.last_at, dropped.pack.heard_at)
-                        self._gaps.add(Gap(min(start(), until), until, owner_of(shelf)))
-                sizes[shelf] -= dropped.size if dropped else sizes[shelf]
+                        until = believed(dropped.chunk.last_at, dropped.chunk.heard_at)
+                        self._gaps.add(Gap(min(start(), until), until, owner_of(partition)))
+                sizes[partition] -= dropped.size if dropped else sizes[partition]
             elif not self._drop_for_all(last, most_bytes):
                 return
             yield
@@ -77,14 +77,14 @@ class Retention:
         return int(self._database.execute(query).fetchone()[0])
 
     def _drop_for_all(self, last: int, most_bytes: int) -> bool:
-        """Delete the oldest packs, up to the number `last`. Return whether there were any."""
+        """Delete the oldest chunks, up to the number `last`. Return whether there were any."""
         with transaction(self._database):
-            dropped = self._packs.drop_oldest(last, most_bytes)
+            dropped = self._chunks.drop_oldest(last, most_bytes)
             if dropped:
-                pack = dropped.pack
-                self._follow_after(pack.last)
+                chunk = dropped.chunk
+                self._follow_after(chunk.last)
                 self._database.execute(
-                    "UPDATE newest SET covered_from = ?", (believed(pack.last_at, pack.heard_at),)
+                    "UPDATE newest SET covered_from = ?", (believed(chunk.last_at, chunk.heard_at),)
                 )
         return dropped is not None
 
@@ -93,7 +93,7 @@ class Retention:
         self._database.execute(query, (last + 1,))
 
 
-def _shelf_to_thin(sizes: Counter[str], bytes_max: int) -> str:
-    """Return the largest shelf if the large ones take too much together, or else ""."""
+def _partition_to_thin(sizes: Counter[str], bytes_max: int) -> str:
+    """Return the largest partition if the large ones take too much together, or else ""."""
     large = [size for size in sizes.values() if size > LARGE_SHARE * bytes_max]
     return sizes.most_common(1)[0][0] if sum(large) > ALL_LARGE_SHARE * bytes_max else ""

@@ -2,9 +2,9 @@
 
 A term is stored as its CRC-32, so the index may name a block too many, but never one too few.
 
-An entry has 8 bytes: the term, and the block's place in its era. An era is a range of event
-numbers, and only the newest era is written to. A row has all entries of one era whose terms begin
-with the same bits. A row for each entry would take several times the space and the time.
+An entry has 8 bytes: the term, and the block's place in its segment. A segment is a range of event
+numbers, and only the newest segment is written to. A row has all entries of one segment whose terms
+begin with the same bits. A row for each entry would take several times the space and the time.
 """
 
 import sqlite3
@@ -17,7 +17,7 @@ from itertools import repeat
 from typing import Final
 from zlib import crc32
 
-ERA_BITS: Final = 17
+SEGMENT_BITS: Final = 17
 _ROW_BITS: Final = 8
 _FEW_TERMS: Final = 6
 """For more terms than this in one row, unpacking the row is faster than searching it for each."""
@@ -27,7 +27,7 @@ _APPEND: Final = """INSERT INTO trace_term VALUES (?, ?)
     ON CONFLICT DO UPDATE SET entries = CAST(entries || excluded.entries AS BLOB)"""
 
 
-class Kind(IntEnum):
+class TermKind(IntEnum):
     """What a term is. The values are stored, as the start values of the checksums."""
 
     ID = 0
@@ -39,24 +39,24 @@ class Kind(IntEnum):
     PARTY_HINT = 6
 
 
-def terms_of(kind: Kind, values: Iterable[str]) -> set[int]:
+def terms_of(kind: TermKind, values: Iterable[str]) -> set[int]:
     """Return the terms of some values. An empty value has none."""
     return set(map(crc32, map(str.encode, filter(None, values)), repeat(kind.value)))
 
 
-def term_of(kind: Kind, value: str) -> int:
+def term_of(kind: TermKind, value: str) -> int:
     """Return the term of one value."""
     return crc32(value.encode(), kind.value)
 
 
-def era_of(pack: int) -> int:
-    """Return the era of all blocks of the pack that begins with this event number."""
-    return pack >> ERA_BITS
+def segment_of(chunk: int) -> int:
+    """Return the segment of all blocks of the chunk that begins with this event number."""
+    return chunk >> SEGMENT_BITS
 
 
-def start_of_era(era: int) -> int:
-    """Return the lowest number at which a pack of this era can begin."""
-    return era << ERA_BITS
+def start_of_segment(segment: int) -> int:
+    """Return the lowest number at which a chunk of this segment can begin."""
+    return segment << SEGMENT_BITS
 
 
 class Terms:
@@ -65,10 +65,10 @@ class Terms:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def add(self, era: int, terms_by_block: Mapping[int, set[int]]) -> None:
+    def add(self, segment: int, terms_by_block: Mapping[int, set[int]]) -> None:
         entries: list[int] = []
         for block, terms in terms_by_block.items():
-            place = block - start_of_era(era)
+            place = block - start_of_segment(segment)
             entries += [term << 32 | place for term in terms]
         entries.sort()
         data = struct.pack(f">{len(entries)}Q", *entries)
@@ -77,15 +77,17 @@ class Terms:
         for row in range(1 << _ROW_BITS):
             end = bisect_left(entries, (row + 1) << (64 - _ROW_BITS), start)
             if end > start:
-                rows.append((era << _ROW_BITS | row, data[start * _ENTRY.size : end * _ENTRY.size]))
+                rows.append(
+                    (segment << _ROW_BITS | row, data[start * _ENTRY.size : end * _ENTRY.size])
+                )
             start = end
         self._database.executemany(_APPEND, rows)
 
-    def blocks(self, era: int, terms: Iterable[int]) -> dict[int, list[int]]:
-        """Return the blocks of an era that may have any of `terms`, each with those terms."""
+    def blocks(self, segment: int, terms: Iterable[int]) -> dict[int, list[int]]:
+        """Return the blocks of a segment that may have any of `terms`, each with those terms."""
         by_row = defaultdict[int, set[int]](set)
         for term in terms:
-            by_row[era << _ROW_BITS | term >> (32 - _ROW_BITS)].add(term)
+            by_row[segment << _ROW_BITS | term >> (32 - _ROW_BITS)].add(term)
         found = defaultdict[int, list[int]](list)
         for key, wanted in by_row.items():
             query = "SELECT entries FROM trace_term WHERE key = ?"
@@ -95,16 +97,16 @@ class Terms:
                     wanted.intersection_update(words[::2])
                 for term in wanted:
                     for place in _places(entries, term):
-                        found[start_of_era(era) + place].append(term)
+                        found[start_of_segment(segment) + place].append(term)
         return found
 
-    def keep_only(self, era: int, blocks: Collection[int]) -> None:
-        """Delete the entries of an era's other blocks."""
-        keys = (era << _ROW_BITS, (era + 1) << _ROW_BITS)
-        of_era = "FROM trace_term WHERE key >= ? AND key < ?"
-        places = {block - start_of_era(era) for block in blocks}
-        rows = self._database.execute(f"SELECT * {of_era}", keys).fetchall() if places else []
-        self._database.execute(f"DELETE {of_era}", keys)
+    def keep_only(self, segment: int, blocks: Collection[int]) -> None:
+        """Delete the entries of a segment's other blocks."""
+        keys = (segment << _ROW_BITS, (segment + 1) << _ROW_BITS)
+        of_segment = "FROM trace_term WHERE key >= ? AND key < ?"
+        places = {block - start_of_segment(segment) for block in blocks}
+        rows = self._database.execute(f"SELECT * {of_segment}", keys).fetchall() if places else []
+        self._database.execute(f"DELETE {of_segment}", keys)
         for key, data in rows:
             entries = struct.unpack(f">{len(data) // _ENTRY.size}Q", data)
             if kept := [entry for entry in entries if entry & 0xFFFF_FFFF in places]:

@@ -52,7 +52,7 @@ class Counter(Struct, frozen=True):
     party: dict[str, str] = {}
 
 
-class Counters:
+class SharedCounters:
     """Counts for all open pages together, and rests in between to spare the watch. Thread-safe."""
 
     def __init__(self, config: Config) -> None:

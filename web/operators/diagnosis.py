@@ -16,7 +16,7 @@ from router.core.protocol.overdue import Reason
 from router.phrases import NOTHING, Phrase
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.reasons import Why
-from watch.api import ClientStatus, Summary
+from watch.api import ClientStatus, WatchSummary
 from watch.asking import Unanswered
 from web.shared.causes import (
     ALARM,
@@ -54,7 +54,7 @@ class Rooms(StrEnum):
     NONE_CUT_OFF = "none_cut_off"
 
 
-class Facts(Struct, frozen=True):
+class HubFacts(Struct, frozen=True):
     """All that is known of the hub at the epoch time `at`.
 
     `summary` is None if the watch does not answer, and `watch_error` then says why.
@@ -65,7 +65,7 @@ class Facts(Struct, frozen=True):
     content: Content
     report: HealthReport
     broker: BrokerView
-    summary: Summary | None
+    summary: WatchSummary | None
     watch_error: Phrase = NOTHING
     others_forward: bool = False
 
@@ -103,7 +103,7 @@ class Diagnosis(Struct, frozen=True):
     overdue: int | None = None
 
 
-def diagnose(facts: Facts) -> Diagnosis:
+def diagnose(facts: HubFacts) -> Diagnosis:
     """Return the headline and whom to call."""
     summary = facts.summary
     statuses = summary.verdicts if summary and summary.hears else []
@@ -137,7 +137,9 @@ def diagnose(facts: Facts) -> Diagnosis:
     )
 
 
-def _find_causes(facts: Facts, listed: Sequence[ClientStatus]) -> tuple[Passing, list[RootCause]]:
+def _find_causes(
+    facts: HubFacts, listed: Sequence[ClientStatus]
+) -> tuple[Passing, list[RootCause]]:
     """Find the causes, without the broken links of the partners that are `listed` anyway."""
     broken = [each for each in listed if each.reason is Reason.LINK_DOWN]
     down = {(vhost, each.client) for each in broken for vhost in each.vhosts}
@@ -157,7 +159,7 @@ def _find_causes(facts: Facts, listed: Sequence[ClientStatus]) -> tuple[Passing,
     )
 
 
-def _hub_fault(passing: Passing, causes: Sequence[RootCause], facts: Facts) -> Rooms | None:
+def _hub_fault(passing: Passing, causes: Sequence[RootCause], facts: HubFacts) -> Rooms | None:
     """Return how the hub itself keeps messages from passing, or None if it does not."""
     kinds = {cause.kind for cause in causes}
     if BROKER in kinds:

@@ -17,9 +17,9 @@ from router.phrases import Wording, translated
 from router.settings.config import Config
 from watch.api import OVERDUE, EventsError, Query, WatchChanged
 from watch.state import State
-from web.operators.counters import Counters
+from web.operators.counters import SharedCounters
 from web.operators.overview import Overview
-from web.operators.search import Found, search
+from web.operators.search import SearchResult, search
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
 _MAY_WAIT_FR: Final = "des messages confirmés peuvent attendre dans le hub, sans événement"
@@ -62,7 +62,7 @@ async def overview(request: Request) -> Response:
 async def counters(request: Request) -> Response:
     """Return the overview's counters. They are apart so that no search delays its headline."""
     require_operator(request)
-    source: Counters = request.app.state.counters
+    source: SharedCounters = request.app.state.counters
     hub: Overview = request.app.state.overview
     figures = await asyncio.to_thread(hub.figures, hub_of(request).parties.content)
     return answer(await asyncio.to_thread(source.read, figures.sender_calls))
@@ -134,7 +134,7 @@ def period_asked(start: float, seconds: float, until: float, now: float) -> tupl
     return (start, min(until, start + seconds)) if start > -inf else (until - seconds, until)
 
 
-def _find(config: Config, content: Content, query: Query, state: str) -> Found:
+def _find(config: Config, content: Content, query: Query, state: str) -> SearchResult:
     try:
         return search(config, content, query, state)
     except WatchChanged:

@@ -25,7 +25,7 @@ from router.settings.config import Config
 from router.status.health import HealthReport
 from router.status.reasons import Why
 from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
-from web.operators.diagnosis import Call, Facts, Rooms, diagnose
+from web.operators.diagnosis import Call, HubFacts, Rooms, diagnose
 from web.shared.causes import BrokerView, Passing, RootCause, SenderCall, is_router_down
 
 KEPT_SECONDS: Final = 2.0
@@ -46,7 +46,7 @@ MOST_QUEUES: Final = 12
 """How many queues the page lists. The longest queues are chosen."""
 
 
-class ClientRow(Struct, frozen=True):
+class OverviewRow(Struct, frozen=True):
     """One client on the overview page.
 
     `verdicts` are the client's statuses from the watch, and `day` its counts of the last day. They
@@ -90,7 +90,7 @@ class Figures(Struct, frozen=True):
     parked: int | None
     last_forwarded_at: float | None
     minutes: list[Minute] | None
-    clients: list[ClientRow]
+    clients: list[OverviewRow]
     latency: list[tuple[str, int]] | None
     queues: tuple[WaitingQueue, ...] | None
 
@@ -139,7 +139,7 @@ class Overview:
         last_forwarded_at = summary.last_forwarded_at if summary else None
         others_forward = self._others_forward(report, last_forwarded_at)
         broker = self._broker
-        facts = Facts(time.time(), content, report, broker, summary, watch_error, others_forward)
+        facts = HubFacts(time.time(), content, report, broker, summary, watch_error, others_forward)
         diagnosis = diagnose(facts)
 
         of_client = defaultdict[str, list[ClientStatus]](list)
@@ -165,7 +165,7 @@ class Overview:
             last_forwarded_at=last_forwarded_at,
             minutes=summary.minutes if summary else None,
             clients=[
-                ClientRow(client.id, client.phone, of_client[client.id], days.get(client.id))
+                OverviewRow(client.id, client.phone, of_client[client.id], days.get(client.id))
                 for client in content.clients
             ],
             latency=summary.latency if summary else None,

@@ -11,7 +11,7 @@ from admin.trace.listing import has_state, is_on_vhost
 from admin.trace.period import Searched
 from admin.trace.search import Traces, by_filters, by_id
 from admin.trace.story import TracedMessage
-from admin.trace.wording import Note
+from admin.trace.wording import SearchNote
 from router.core.directory.version import Content
 from router.phrases import Phrase, Wording
 from router.settings.config import Config
@@ -40,7 +40,7 @@ class Advice(Wording):
     )
 
 
-class Found(Struct):
+class SearchResult(Struct):
     """The messages of a search, oldest first. `notes` say what the search could not cover.
 
     If the list is cut, `rest` has the start and the end of the period that is left.
@@ -53,18 +53,18 @@ class Found(Struct):
     rest: tuple[float, float] | None = None
 
 
-def search(config: Config, content: Content, query: Query, state: str) -> Found:
+def search(config: Config, content: Content, query: Query, state: str) -> SearchResult:
     """Return the messages that have `query.client` as a party or as an id, and pass all filters.
 
     `state` is as for `by_filters`. Raises EventsError.
     """
     words = query.client
     listing = query if query.since or state else replace(query, since=query.until + LIST_SECONDS)
-    found = Found()
+    found = SearchResult()
     has_watch = True
     try:
         listed = by_filters(config, listing, state)
-        found = Found(listed.messages, listed.warnings, listed.searched)
+        found = SearchResult(listed.messages, listed.warnings, listed.searched)
         if listed.is_cut:
             found.rest = period_of(listing, time.time())[0], listed.searched[0].wanted_since
         found.overdue = _judged(config, listing, OVERDUE)
@@ -96,7 +96,7 @@ def search(config: Config, content: Content, query: Query, state: str) -> Found:
         judged = _judged_among(config, passing, state) if has_watch else set()
         passing = [each for each in passing if (each.distribution_id, each.recipient) in judged]
     if hidden := traces.hidden + len(with_id) - len(passing):
-        found.notes.append(Note.FILTERED_OUT(count=hidden))
+        found.notes.append(SearchNote.FILTERED_OUT(count=hidden))
     found.messages += [each for each in passing if each not in found.messages]
     found.messages.sort(key=lambda message: message.stages[0].at)
     return found

@@ -39,7 +39,7 @@ Causes that are in neither set, such as a late log, concern only the operators.
 """
 
 
-class Status(StrEnum):
+class HealthStatus(StrEnum):
     UP = "UP"
     DEGRADED = "DEGRADED"
     DOWN = "DOWN"
@@ -93,7 +93,9 @@ def national_health(snapshot: HealthSnapshot) -> dict[str, Any]:
     )
     # Cases for the fire service are also sent on 15-15.
     routing = (
-        Status.DEGRADED if fire is Status.UP and health in (Status.DOWN, Status.DEGRADED) else fire
+        HealthStatus.DEGRADED
+        if fire is HealthStatus.UP and health in (HealthStatus.DOWN, HealthStatus.DEGRADED)
+        else fire
     )
     broker = statuses.broker
     routers = statuses.routers(dispatchers.values())
@@ -121,30 +123,36 @@ def national_health(snapshot: HealthSnapshot) -> dict[str, Any]:
     }
 
 
-def _overall(broker: Status, routers: Status, perimeters: tuple[Status, ...]) -> Status:
+def _overall(
+    broker: HealthStatus, routers: HealthStatus, perimeters: tuple[HealthStatus, ...]
+) -> HealthStatus:
     # A perimeter without a vhost is UNKNOWN. If a vhost's status is unknown, so is the routers'.
-    known = {*perimeters} - {Status.UNKNOWN}
-    if Status.DOWN in (broker, routers, _joined(known)):
-        return Status.DOWN
-    return Status.UP if {broker, routers, *known} == {Status.UP} else Status.DEGRADED
+    known = {*perimeters} - {HealthStatus.UNKNOWN}
+    if HealthStatus.DOWN in (broker, routers, _joined(known)):
+        return HealthStatus.DOWN
+    return (
+        HealthStatus.UP if {broker, routers, *known} == {HealthStatus.UP} else HealthStatus.DEGRADED
+    )
 
 
-def _joined(statuses: Iterable[Status]) -> Status:
+def _joined(statuses: Iterable[HealthStatus]) -> HealthStatus:
     """Combine statuses: their common value, DEGRADED if they differ, UNKNOWN if there are none."""
-    found = set(statuses) or {Status.UNKNOWN}
-    return found.pop() if len(found) == 1 else Status.DEGRADED
+    found = set(statuses) or {HealthStatus.UNKNOWN}
+    return found.pop() if len(found) == 1 else HealthStatus.DEGRADED
 
 
-def _leaves(statuses: Mapping[str, Status]) -> dict[str, Any]:
+def _leaves(statuses: Mapping[str, HealthStatus]) -> dict[str, Any]:
     return {name: {"status": status} for name, status in statuses.items()}
 
 
-def _broker_status(passing: Passing, causes: Iterable[RootCause], broker: BrokerView) -> Status:
+def _broker_status(
+    passing: Passing, causes: Iterable[RootCause], broker: BrokerView
+) -> HealthStatus:
     kinds = {cause.kind for cause in causes}
     # Without a router, only the management API can show that the broker is down.
     if kinds & {BROKER, ALARM} or (broker.is_unreachable and passing is Passing.NONE):
-        return Status.DOWN
-    return Status.DEGRADED if kinds & OF_THE_BROKER else Status.UP
+        return HealthStatus.DOWN
+    return HealthStatus.DEGRADED if kinds & OF_THE_BROKER else HealthStatus.UP
 
 
 class _ComponentStatuses:
@@ -158,12 +166,12 @@ class _ComponentStatuses:
         }
         self.broker = _broker_status(self._passing, self._causes, snapshot.broker)
 
-    def vhost(self, name: str) -> Status:
+    def vhost(self, name: str) -> HealthStatus:
         """Return whether messages pass in a vhost."""
         content = self._snapshot.content
         report = self._snapshot.report
-        if self.broker is Status.DOWN or self._snapshot.broker.error:
-            return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
+        if self.broker is HealthStatus.DOWN or self._snapshot.broker.error:
+            return HealthStatus.DOWN if self._passing is Passing.NONE else HealthStatus.UNKNOWN
         consumed = {queue for vhost, queue in self._read if vhost == name}
         read = _joined(self._seen(queue in consumed) for queue in queues_to_be_read(content, name))
         is_held_up = any(
@@ -174,17 +182,19 @@ class _ComponentStatuses:
         is_unsure = any(
             part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts
         )
-        return Status.DEGRADED if read is Status.UP and (is_held_up or is_unsure) else read
+        return (
+            HealthStatus.DEGRADED if read is HealthStatus.UP and (is_held_up or is_unsure) else read
+        )
 
-    def routers(self, vhosts: Iterable[Status]) -> Status:
+    def routers(self, vhosts: Iterable[HealthStatus]) -> HealthStatus:
         """Return the status of all routers, given that of each vhost."""
         combined = _joined(vhosts)
-        if combined is Status.UNKNOWN and self._passing is Passing.NONE:
-            return Status.DOWN
+        if combined is HealthStatus.UNKNOWN and self._passing is Passing.NONE:
+            return HealthStatus.DOWN
         has_problem = any(cause.kind in OF_THE_ROUTERS for cause in self._causes)
-        return Status.DEGRADED if combined is Status.UP and has_problem else combined
+        return HealthStatus.DEGRADED if combined is HealthStatus.UP and has_problem else combined
 
-    def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
+    def fire_connections(self) -> tuple[dict[str, HealthStatus], dict[str, HealthStatus]]:
         """Return the status of the traffic to and from the fire service, and of its components.
 
         Both results are empty if the directory has no partner hub of the fire service.
@@ -192,16 +202,16 @@ class _ComponentStatuses:
         partners = fire_partners(self._snapshot.content)
         if not partners:
             return {}, {}
-        components: dict[str, Status] = {}
+        components: dict[str, HealthStatus] = {}
         inward = _joined([self._from(partner, components) for partner in partners])
         return {
             "fire_to_health": inward,
             "health_to_fire": self._to(partners, components),
         }, components
 
-    def _to(self, partners: list[Client], components: dict[str, Status]) -> Status:
+    def _to(self, partners: list[Client], components: dict[str, HealthStatus]) -> HealthStatus:
         """Return whether the partners consume their inboxes; add each inbox to `components`."""
-        statuses: list[Status] = []
+        statuses: list[HealthStatus] = []
         for vhost in (each.name for each in self._snapshot.content.vhosts):
             readers = [each for each in partners if each.receives_on(vhost)]
             inboxes = [each.inbox(kind) for each in readers for kind in WATCHED_KINDS]
@@ -214,7 +224,7 @@ class _ComponentStatuses:
                 statuses += read.values()
         return _joined(statuses)
 
-    def _from(self, partner: Client, components: dict[str, Status]) -> Status:
+    def _from(self, partner: Client, components: dict[str, HealthStatus]) -> HealthStatus:
         """Return whether messages can come from a partner hub; add its shovels to `components`.
 
         If a link fetches from the partner, the link's shovels must be running. Otherwise the
@@ -244,11 +254,11 @@ class _ComponentStatuses:
         places = {(vhost, user) for vhost in own_vhosts for user in partner.users}
         return self._seen(not places.isdisjoint(self._snapshot.broker.connected))
 
-    def _seen(self, is_there: bool) -> Status:
+    def _seen(self, is_there: bool) -> HealthStatus:
         """Return UP or DOWN for a consumer, shovel or connection that the broker should list.
 
         While the management API fails, return UNKNOWN, or DOWN if the broker is known to be down.
         """
         if self._snapshot.broker.error:
-            return Status.DOWN if self.broker is Status.DOWN else Status.UNKNOWN
-        return Status.UP if is_there else Status.DOWN
+            return HealthStatus.DOWN if self.broker is HealthStatus.DOWN else HealthStatus.UNKNOWN
+        return HealthStatus.UP if is_there else HealthStatus.DOWN

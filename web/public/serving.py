@@ -40,7 +40,7 @@ from web.public.annuaire import (
 )
 from web.public.health import (
     HealthSnapshot,
-    Status,
+    HealthStatus,
     fire_partners,
     national_health,
     queues_to_be_read,
@@ -138,8 +138,8 @@ class Public:
 
     async def _annuaire_health(self, _: Request) -> Response:
         if await self._entries.get() is None:
-            return answer({"status": Status.DOWN, "service": SERVICE}, 503)
-        return answer({"status": Status.UP, "service": SERVICE})
+            return answer({"status": HealthStatus.DOWN, "service": SERVICE}, 503)
+        return answer({"status": HealthStatus.UP, "service": SERVICE})
 
     async def _clients(self, request: Request) -> Response:
         perimeter = request.path_params.get("perimeter")

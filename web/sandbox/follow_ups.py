@@ -27,7 +27,7 @@ _REQUEST: Final = "resourcesRequest"
 _VEHICLE_LISTS: Final = ("resourcesInfo", "resourcesInfoCisu")
 
 
-class Action(StrEnum):
+class FollowUpAction(StrEnum):
     """What a party can do next in a case."""
 
     UPDATE = "update"
@@ -84,7 +84,7 @@ class Draft(Struct, frozen=True):
 class FollowUp(Struct, frozen=True):
     """A message that the client can send next on `vhost`. `request` is the id that it cancels."""
 
-    action: Action
+    action: FollowUpAction
     vhost: str
     draft: Draft
     request: str = ""
@@ -95,9 +95,11 @@ def follow_ups(case: KnownCase) -> Iterator[FollowUp]:
     opening = next(case.latest(*_OPENINGS), None)
     is_running = bool(case.messages) and not case.state.is_cancelled
     if is_running and opening:
-        yield FollowUp(Action.UPDATE, opening.vhost, _update(case, opening))
+        yield FollowUp(FollowUpAction.UPDATE, opening.vhost, _update(case, opening))
     if is_running:
-        yield FollowUp(Action.REQUEST, (opening or case.messages[0]).vhost, _new_request(case))
+        yield FollowUp(
+            FollowUpAction.REQUEST, (opening or case.messages[0]).vhost, _new_request(case)
+        )
 
     open_requests = {each.id for each in case.state.requests if not each.is_cancelled}
     for request in case.latest(_REQUEST, sender=case.client):
@@ -105,10 +107,12 @@ def follow_ups(case: KnownCase) -> Iterator[FollowUp]:
         if request_id in open_requests:
             open_requests.remove(request_id)
             cancelled = Draft("Cancel", {_REQUEST: request.body | {"status": "ANNULEE"}})
-            yield FollowUp(Action.CANCEL_REQUEST, request.vhost, cancelled, request_id)
+            yield FollowUp(FollowUpAction.CANCEL_REQUEST, request.vhost, cancelled, request_id)
 
     if is_running and opening:
-        yield FollowUp(Action.CANCEL, opening.vhost, Draft("Cancel", {opening.root: opening.body}))
+        yield FollowUp(
+            FollowUpAction.CANCEL, opening.vhost, Draft("Cancel", {opening.root: opening.body})
+        )
 
 
 def _update(case: KnownCase, opening: Earlier) -> Draft:

@@ -20,7 +20,7 @@ from router.core.routing.decisions import Rules
 from router.directory.file import listed_content
 from router.directory.rules import rules_of
 from router.settings.config import Config
-from router.settings.packs import Packs
+from router.settings.pack_cache import PackCache
 from router.settings.strict import SettingsError
 from router.tasks import RestartedParts, TaskScope
 from validators import Pack
@@ -69,7 +69,7 @@ class Parties:
 
         If the callback raises sqlite3.Error, the version is not used, and is read again later.
         """
-        self.pack_files = Packs(config.packs.folder)
+        self.pack_files = PackCache(config.packs.folder)
         """The loaded packs. Once the event loop runs, only this class may use them."""
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}

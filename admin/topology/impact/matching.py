@@ -15,11 +15,11 @@ from admin.models.compare import ALL_XML
 from admin.topology.impact.results import (
     AffectedClient,
     BreakingChange,
+    ClientTrial,
     LostVhost,
     ModelImpact,
     PackImpact,
     TrialFault,
-    TrialResult,
 )
 from router.core.directory.clients import Client, Format
 from router.core.directory.version import Content
@@ -201,13 +201,13 @@ def _affected(
     )
 
 
-def _trial_result(traffic: _Traffic) -> TrialResult:
+def _trial_result(traffic: _Traffic) -> ClientTrial:
     # A client that has changed its vendor has several rows for one fault.
     counts = defaultdict[tuple[str, str, str], int](int)
     for error in traffic.trial_errors:
         counts[error.model, error.field, error.rule] += error.count
     faults = (TrialFault(*key, count) for key, count in counts.items())
-    return TrialResult(
+    return ClientTrial(
         checked=sum(each.checked for each in traffic.trials),
         refused=sum(each.refused for each in traffic.trials),
         unchecked=sum(each.unchecked for each in traffic.trials),

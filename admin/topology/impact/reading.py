@@ -23,8 +23,8 @@ from admin.topology.impact.results import DAYS, Impact
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, Version
 from router.settings.config import Config
+from router.settings.pack_cache import PackCache, PacksError
 from router.settings.pack_folders import pack_folder, shipped_packs
-from router.settings.packs import Packs, PacksError
 from watch.asking import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery
 from watch.history.calendar import day_of
@@ -66,7 +66,7 @@ def _pack_changes(
     config: Config, before: Version, wanted: Content
 ) -> tuple[list[PackChange], list[str]]:
     """Return the change of each vhost's pack, and the reasons to doubt the comparisons."""
-    packs = Packs(config.packs.folder)
+    packs = PackCache(config.packs.folder)
     doubts = []
 
     @cache

@@ -20,7 +20,7 @@ class TrialFault(Struct, frozen=True):
     count: int
 
 
-class TrialResult(Struct, frozen=True):
+class ClientTrial(Struct, frozen=True):
     """What the trial of the new pack has made of a client's messages (see `TrialCount`)."""
 
     checked: int
@@ -43,7 +43,7 @@ class AffectedClient(Struct, frozen=True):
     is_partner_hub: bool
     sent: int
     received: int
-    trial: TrialResult | None = None
+    trial: ClientTrial | None = None
 
 
 class BreakingChange(Struct, frozen=True):

@@ -7,10 +7,10 @@ from admin.topology.impact.results import (
     DAYS,
     AffectedClient,
     BreakingChange,
+    ClientTrial,
     Impact,
     ModelImpact,
     PackImpact,
-    TrialResult,
 )
 from admin.topology.summary import SCREEN_LINES
 
@@ -83,7 +83,7 @@ def _client(client: AffectedClient) -> str:
     return f"{client.client} ({', '.join(about)}): {'; '.join(filter(None, parts))}"
 
 
-def _trial(trial: TrialResult) -> str:
+def _trial(trial: ClientTrial) -> str:
     text = f"the trial refused {trial.refused} of {trial.checked}"
     if trial.faults:
         named = dict.fromkeys(f"{each.field} {each.rule}".strip() for each in trial.faults)

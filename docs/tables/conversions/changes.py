@@ -12,12 +12,12 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from admin.models.fields import Field, Models
+from admin.models.fields import ModelField, Models
 from docs.tables.conversions.messages import FIRE
-from docs.tables.conversions.packs import SCHEMAS, pack, rules
+from docs.tables.conversions.pack_building import SCHEMAS, pack, rules
 from docs.tables.conversions.paths import as_path, find_node
 from docs.tables.conversions.probing import (
-    Probe,
+    ProbeResult,
     list_fields,
     locate,
     make_distinct,
@@ -85,7 +85,7 @@ def models(generation: str) -> Models:
 
 
 @cache
-def find_fields(generation: str, root: str) -> dict[str, Field]:
+def find_fields(generation: str, root: str) -> dict[str, ModelField]:
     """Return the fields of a shipped model by their paths."""
     fields = models(generation).by_name[models(generation).entries[root].model]
     return {locate(root, as_path(name)): field for name, field in fields.items() if name}
@@ -157,7 +157,7 @@ def name_synonyms(
     return names, f"the same, {name_in_order(results, {})}"
 
 
-class Step:
+class ConversionStep:
     """One conversion step between two shipped packs.
 
     With `fire`, the step converts vehicles between the health force and that pack.
@@ -182,7 +182,7 @@ class Step:
         """Return the root element that a use case has after this step."""
         return (self.cases[root].becomes if root in self.cases else "") or root
 
-    def list_fields(self, root: str) -> dict[str, Field]:
+    def list_fields(self, root: str) -> dict[str, ModelField]:
         """Return the fields of both sides by path, preferring the sender's definition."""
         return find_fields(self.target.generation, self.rename(root)) | find_fields(
             self.source.generation, root
@@ -206,7 +206,7 @@ class Step:
 class _UseCase:
     """The rows of one use case in one step."""
 
-    def __init__(self, step: Step, root: str) -> None:
+    def __init__(self, step: ConversionStep, root: str) -> None:
         self._step, self._root, self._model = step, root, step.sent_models[root]
         case = step.cases.get(root)
         self._lines = list(walk(step.cases[case.like or root].rules if case else ()))
@@ -291,7 +291,7 @@ class _UseCase:
         }
 
     def _explain_field(
-        self, path: str, values: dict[Any, Any], probes: dict[Any, Probe]
+        self, path: str, values: dict[Any, Any], probes: dict[Any, ProbeResult]
     ) -> Iterator[Row]:
         common = (
             set.intersection(*(each.lines for each in probes.values()))
@@ -325,14 +325,14 @@ class _UseCase:
         node = find_node(self._step.read_models[root], path)
         return isinstance(node, Text) and node.codes is not None and code not in node.codes
 
-    def _name_fate(self, path: str, made: Probe, result: Any, has_text: bool) -> str:
+    def _name_fate(self, path: str, made: ProbeResult, result: Any, has_text: bool) -> str:
         if not made.root:
             return "no such vehicle; the sender gets a report"
         if result is None:
             return "text" if has_text else "nothing"
         return ", and the sender's code as text" if has_text else ""
 
-    def _explain_loss(self, path: str, made: Probe, fate: str, told: str) -> Row:
+    def _explain_loss(self, path: str, made: ProbeResult, fate: str, told: str) -> Row:
         """Return the row of a field that does not arrive, under the name that `lost` gives it."""
         whole = min((lost for lost in made.lost if path.startswith(lost)), key=len, default=path)
         if self._step.name == TO_FIRE:
@@ -375,7 +375,7 @@ class _UseCase:
             "its family" if is_family else name_code(results[0], {**sent, **read})
         ) + fate
 
-    def _explain_fill(self, path: str, made: Probe) -> Row:
+    def _explain_fill(self, path: str, made: ProbeResult) -> Row:
         sent = next(
             (words for start, words in FILLED_FROM.items() if path.startswith(start)), "nothing"
         )
@@ -474,5 +474,5 @@ def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
 
 
 @cache
-def step(name: str) -> Step:
-    return Step(name)
+def step(name: str) -> ConversionStep:
+    return ConversionStep(name)

@@ -17,7 +17,7 @@ ANNOUNCED = {"datetime": "2000-01-01T00:00:00+01:00", "vehicleType": "SIS"}
 """The vehicle's description in the list that precedes a generated RS-SR."""
 
 
-class Sent(NamedTuple):
+class ProbeMessage(NamedTuple):
     """A whole message, and the vehicle state that the hub has when the message arrives."""
 
     text: bytes
@@ -76,7 +76,7 @@ def use_case_in(body: bytes) -> dict[str, Any]:
     return {name: value for name, value in message_in(body).items() if not header(name)}
 
 
-def address(way: Conversion, root: str, body: Any) -> Sent:
+def address(way: Conversion, root: str, body: Any) -> ProbeMessage:
     """Wrap a body in an envelope for this conversion.
 
     An RS-SR for the fire service also gets the state of a list that announced its vehicle.
@@ -93,7 +93,7 @@ def address(way: Conversion, root: str, body: Any) -> Sent:
             fleet = way.convert(
                 whole({"resourcesInfo": {"caseId": body["caseId"], **listed}}, *parties)
             ).fleet
-    return Sent(whole({root: body}, *parties), fleet)
+    return ProbeMessage(whole({root: body}, *parties), fleet)
 
 
 def read_use_case(message: bytes) -> tuple[str, Any]:

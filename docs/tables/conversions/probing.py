@@ -13,7 +13,7 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.pattern_words import example_of
 
 
-class Probe(NamedTuple):
+class ProbeResult(NamedTuple):
     """The result of converting one probe message.
 
     `root` is "" if the hub delivers nothing. `lost` has paths, and `filled` has names.
@@ -111,11 +111,11 @@ def locate(sent_root: str, path: str) -> str:
     )
 
 
-def probe(conversion: Conversion, root: str, body: Any) -> Probe:
+def probe(conversion: Conversion, root: str, body: Any) -> ProbeResult:
     """Convert a body and return the first resulting message. Raises NotConvertible."""
     made = conversion.convert(*address(conversion, root, body))
     becomes, result = read_use_case(made.messages[0]) if made.messages else ("", {})
-    return Probe(
+    return ProbeResult(
         becomes,
         flatten(result, root),
         tuple(locate(root, as_path(name)) for name in made.lost),

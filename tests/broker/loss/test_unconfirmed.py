@@ -29,7 +29,7 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.unit.watch.making import event, take
 from watch.process.store import Store
 from watch.status import notices
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.recette.play import Editor
 from web.sandbox.recette.remote import Remote
 from web.sandbox.robot.partner import Robots
@@ -55,8 +55,8 @@ async def recv_with_ack(config: Config) -> None:
 
 async def robot(config: Config) -> None:
     parts = RestartedParts(log_failure)
-    with closing(History(config.ihm.file)) as history:
-        await Robots(Parties(config, parts), history, parts).run()
+    with closing(MessageStore(config.ihm.file)) as message_store:
+        await Robots(Parties(config, parts), message_store, parts).run()
 
 
 class EditorWithoutRun(Editor):

@@ -8,7 +8,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from admin.history import restore_history
+from admin.history_backup import restore_history
 from deploy.local import LocalCluster, state_root, temporary_cluster
 from router import names
 from router.broker.queues import history_policy
@@ -17,7 +17,7 @@ from tests.support.history_site import SENDER, HistorySite
 from tests.support.needs import RABBITMQ
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
-from watch.history.api import HubOutage, Period
+from watch.history.api import EpochPeriod, HubOutage
 from watch.history.copies import Copy
 
 
@@ -109,7 +109,7 @@ def test_under_load_the_history_has_the_ledgers_count_unless_it_says_what_is_mis
             site.delivered = ledger.delivered
             site.expect(watch)
 
-        def gaps() -> list[Period]:
+        def gaps() -> list[EpochPeriod]:
             return [period for period in site.ask(watch).missing if period.until > began + 2]
 
         assert wait_until("it says what is missing", gaps) if victim == "router" else not gaps()

@@ -5,7 +5,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from admin.history import days_in
+from admin.history_backup import days_in
 from tests.stored import fixtures
 from tests.stored.history.writer import make_day, read
 from tests.stored.values import differences, load

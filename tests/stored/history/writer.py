@@ -18,7 +18,7 @@ from watch.history import answers, days
 from watch.history.api import HistoryAnswer, HistoryQuery, Topic
 from watch.history.calendar import day_of
 from watch.history.copies import Copy
-from watch.history.recording import Recorder
+from watch.history.recording import HistoryRecorder
 from watch.history.vocabulary import Vocabulary
 from watch.process.store import Store
 from watch.stream.listening import StreamEntry
@@ -63,7 +63,7 @@ def make_day() -> days.Day:
             store.take([entry], str, ORIGIN, Vocabulary(content, {"name"}))
             store.observe({SAMU: True}, {SAMU: NOW + 9e6}, is_continued=True)
         version = Version(number=1, by="", at=at, content=content, changes=added)
-        Recorder(store.history).note_vendors(version, NOW, ORIGIN)
+        HistoryRecorder(store.history).note_vendors(version, NOW, ORIGIN)
         outage = days.Additions()
         outage.add_period(days.OUTAGES, BEGAN + 10, BEGAN + 50, (SAMU, "unread"))
         store.history.append(outage, ORIGIN)

@@ -15,7 +15,7 @@ from tests.stored.events import HUB, SAMU, VHOST
 from tests.stored.pages.writer import DATABASE, KEY, SIGNED
 from tests.unit.validators.support import pack
 from web.sandbox import stories
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.shared.access import Access
 from web.shared.database import IHM_STEPS, open_database
 
@@ -43,9 +43,9 @@ def test_a_session_ends_with_its_invitation(file):
 
 @pytest.mark.parametrize("client", [HUB, SAMU])
 def test_an_exercise_is_shown_as_one_and_a_real_case_is_not(file, client):
-    with closing(History(file)) as history:
-        assert history.lists.message(VHOST, client, "exercise").is_exercise
-        assert not history.lists.message(VHOST, client, "by-software").is_exercise
+    with closing(MessageStore(file)) as message_store:
+        assert message_store.lists.message(VHOST, client, "exercise").is_exercise
+        assert not message_store.lists.message(VHOST, client, "by-software").is_exercise
 
 
 @pytest.mark.parametrize("is_xml", [False, True])
@@ -76,8 +76,8 @@ def test_a_body_that_a_partner_hub_has_read_for_a_party_behind_it_is_still_found
     with closing(sqlite3.connect(file)) as database, database:
         for table, row in rows.items():
             database.execute(f"INSERT INTO {table} VALUES ({','.join('?' * len(row))})", row)
-    with closing(History(file)) as history:
-        assert history.copies.copy(history.message(VHOST, HUB, "id"), HUB)
+    with closing(MessageStore(file)) as message_store:
+        assert message_store.copies.copy(message_store.message(VHOST, HUB, "id"), HUB)
 
 
 def test_the_way_back_gives_the_file_that_5_0_opens_and_loses_nothing(file, tmp_path):

@@ -13,7 +13,7 @@ from tests.stored.events import HUB, SAMU, SDIS, VHOST, answer, event, event_wit
 from tests.stored.values import with_known_fields
 from watch.state import State
 from web.sandbox.connection.players import Player, Players
-from web.sandbox.messages.history import History, MessageRow
+from web.sandbox.messages.store import MessageRow, MessageStore
 from web.shared.access import Access
 from web.shared.database import IHM_STEPS
 from web.shared.signed_invitations import SignedInvitation, sign
@@ -41,8 +41,8 @@ def fill(file: Path) -> None:
     with closing(Players(file)) as players:
         players.set(SAMU, Player.SOFTWARE)
         players.set(HUB, Player.PAGE)
-    with closing(History(file)) as history:
-        _fill_history(history)
+    with closing(MessageStore(file)) as message_store:
+        _fill_messages(message_store)
 
 
 def _fill_access(file: Path) -> None:
@@ -80,12 +80,16 @@ def _row(identifier: str, second: float, title: str) -> MessageRow:
     )
 
 
-def _fill_history(history: History) -> None:
-    history.keep_body(_row("exercise", 1, "Malaise, Nantes"), HUB, _body("exercise", "sender"))
-    history.keep_body(_row("exercise", 1, "Malaise"), SAMU, _body("exercise", "recipient"))
+def _fill_messages(message_store: MessageStore) -> None:
+    message_store.keep_body(
+        _row("exercise", 1, "Malaise, Nantes"), HUB, _body("exercise", "sender")
+    )
+    message_store.keep_body(_row("exercise", 1, "Malaise"), SAMU, _body("exercise", "recipient"))
     sent = _body("by-software", "router")
-    history.keep_sent_copy(_row("by-software", 2, "Chute, Saint-Lô"), sent)
-    history.keep_robot_copy(_row("by-software", 2, "Chute"), SAMU, _body("by-software", "robot"))
+    message_store.keep_sent_copy(_row("by-software", 2, "Chute, Saint-Lô"), sent)
+    message_store.keep_robot_copy(
+        _row("by-software", 2, "Chute"), SAMU, _body("by-software", "robot")
+    )
     events = [
         event("exercise", 1, exercise=True),
         event("by-software", 2, body_sha256=sha256(sent).hexdigest()),
@@ -95,27 +99,25 @@ def _fill_history(history: History) -> None:
         # With two vhosts, the order of the message's two rows would be random.
         event_with_every_field(6.125, inbox_vhost=VHOST),
     ]
-    history.take(events, "watch", 1_791_000_000_000_006)
+    message_store.take(events, "watch", 1_791_000_000_000_006)
 
 
 def read(file: Path) -> dict[str, list[Any]]:
     with (
         closing(Access(file, KEY)) as access,
         closing(Players(file)) as players,
-        closing(History(file)) as history,
+        closing(MessageStore(file)) as message_store,
     ):
-        # In the first two formats, `History` had these readers itself.
-        lists = getattr(history, "lists", history)
-        copies = getattr(history, "copies", history)
+        lists, copies = message_store.lists, message_store.copies
         rows = [(each, row) for each in (HUB, SAMU) for row in lists.changed_since(0, VHOST, each)]
         tokens = [*TOKENS.values(), *SIGNED.values()]
-        statuses = [(each, row.id, history.status(row, each)) for each, row in rows]
+        statuses = [(each, row.id, message_store.status(row, each)) for each, row in rows]
         return {
             "guests": access.guests(),
             "by cookie": [(token, access.guest(token)) for token in tokens],
             "by token": [(token, access.bearer(token)) for token in tokens],
             "players": [players.get(SAMU), players.get(HUB)],
-            "heard": [history.heard("watch")],
+            "heard": [message_store.heard("watch")],
             "messages": rows,
             "states": [(each, about, status.state) for each, about, status in statuses],
             "events": [

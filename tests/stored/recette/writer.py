@@ -9,11 +9,11 @@ from msgspec.structs import asdict, replace
 from tests.stored.databases import NOW, Database
 from tests.stored.values import with_known_fields
 from web.sandbox.recette import run, store
-from web.sandbox.recette.book import Book, Case, Edition, Step
+from web.sandbox.recette.book import Book, Edition, RecetteCase, RecetteStep
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
 from web.sandbox.recette.run import Attempt, Remark, Run
 from web.sandbox.recette.times import Time
-from web.sandbox.recette.values import Kind, Mark, Value
+from web.sandbox.recette.values import Mark, Value, ValueOutcome
 from web.shared.database import RECETTE_STEPS
 
 VENDOR = "fr.health.samu940"
@@ -22,7 +22,7 @@ REPORT = "7E57-7E57-7E57-7E57-7E57"
 
 _CONTENT = {"createCaseHealth": {"caseId": "case-in-book", "patient": [{"age": "P42Y"}]}}
 _STEP_WITH_EVERY_FIELD = with_known_fields(
-    Step,
+    RecetteStep,
     id="01a",
     type="send",
     file="case.json",
@@ -40,9 +40,13 @@ _STEP_WITH_EVERY_FIELD = with_known_fields(
     content=_CONTENT,
     validity={"v3 1": True, "v2 1": False},
 )
-_STEP_WITH_NULLS = Step(2, "receive", "update.json", None, None, None, None, None, content=_CONTENT)
-_CASE = Case("15-15", "Essai", "Deux messages", (_STEP_WITH_EVERY_FIELD, _STEP_WITH_NULLS))
-_SHORT_CASE = Case("Robustesse", "Court", "", (Step("1", "send", "case.json", content=_CONTENT),))
+_STEP_WITH_NULLS = RecetteStep(
+    2, "receive", "update.json", None, None, None, None, None, content=_CONTENT
+)
+_CASE = RecetteCase("15-15", "Essai", "Deux messages", (_STEP_WITH_EVERY_FIELD, _STEP_WITH_NULLS))
+_SHORT_CASE = RecetteCase(
+    "Robustesse", "Court", "", (RecetteStep("1", "send", "case.json", content=_CONTENT),)
+)
 _GUESTS_BOOK = Book(Edition("invité", "a" * 64, "b" * 64, "guest", "Zoé"), (_SHORT_CASE, _CASE))
 _OPERATORS_BOOK = Book(Edition("national", "c" * 64, "d" * 64), (_SHORT_CASE,))
 
@@ -69,8 +73,11 @@ def _attempt_with_every_field() -> Attempt:
         wrong_reference="another-message",
         ids={"case": "case-in-run"},
         values=[
-            *(Value(path, kind, "P42Y", "P24Y") for kind in Kind),
-            *(Value(path, Kind.SHOWN, 1.5, [None], why, mark, "vu", "Marie") for mark in Mark),
+            *(Value(path, kind, "P42Y", "P24Y") for kind in ValueOutcome),
+            *(
+                Value(path, ValueOutcome.SHOWN, 1.5, [None], why, mark, "vu", "Marie")
+                for mark in Mark
+            ),
         ],
         remarks=[Remark(NOW - 85, ("Inattendu.", "Unexpected."), "surplus", "another-case")],
         content={"createCaseHealth": {"caseId": "case-in-run"}},

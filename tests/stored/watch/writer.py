@@ -46,7 +46,7 @@ def fill(file: Path) -> None:
             tally.count_presence({SAMU: True, HUB: False}, NOW - 900, 30.0)
             tally.count_presence({SAMU: False, HUB: True}, NOW, 12.5)
             store.add(tally, 7)
-            _fill_packs(store)
+            _fill_chunks(store)
             store.history.settle(7, until=NOW - 3595)
             store.observe(
                 {SAMU: True}, {SAMU: NOW + 9e6}, is_continued=True
@@ -62,9 +62,9 @@ def _read_clock(store: Store) -> None:
     store._set_position(position)
 
 
-def _fill_packs(store: Store) -> None:
-    """Pack all events so far, and leave one more waiting."""
-    with mock.patch("watch.traces.index.PACK_EVENTS", 1):
+def _fill_chunks(store: Store) -> None:
+    """Put all events so far into chunks, and leave one more waiting."""
+    with mock.patch("watch.traces.index.CHUNK_EVENTS", 1):
         store.index.add([event("position", 1003, use_case="GEO-POS")], NOW)
     store.index.add([event("unpacked", 1004)], NOW)
     store.index.note_left_out([event("left-out", 1005)], NOW)

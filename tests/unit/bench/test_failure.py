@@ -124,6 +124,6 @@ def test_chaos_says_never_only_if_it_could_observe_that_the_hub_did_not_recover(
         monkeypatch.setattr(chaos, f"{pause}_SECONDS", 0)
     load = Mock(journals=(), connected=is_connected, progress=lambda: Mock(waiting=1000))
     router = Mock(in_hand=lambda: (100, 100), running=Mock(ready=lambda: is_ready))
-    striker = chaos.Striker(load, router, Mock(), 10)
+    striker = chaos.FaultInjector(load, router, Mock(), 10)
     with nullcontext() if blames_hub else pytest.raises(BenchFailure):
         assert striker.strike(ScheduledFault(KINDS[0], 0)).recovery_seconds is None

@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from cli.parts import batch
-from cli.parts.batch import Report, run_batch
+from cli.parts.batch import FileReport, run_batch
 from tests.unit.validators.support import OWN, own_message, wrapped
 
 CASE = str(OWN / "rc-eda.json")
@@ -113,9 +113,9 @@ def test_convert_keeps_vehicles_and_names_in_the_order_of_the_files(tmp_path: Pa
 def processes_of(files: list[str]) -> set[int]:
     pids: list[int] = []
 
-    def finish(pid: int) -> Report:
+    def finish(pid: int) -> FileReport:
         pids.append(pid)
-        return Report(0)
+        return FileReport(0)
 
     assert run_batch(files, lambda _: os.getpid(), finish) == 0 and len(pids) == len(files)
     return set(pids)

@@ -13,7 +13,7 @@ from bench.chaos import power
 from bench.chaos import run as chaos_run
 from bench.chaos.faults import KINDS, FaultTarget, ScheduledFault, schedule
 from bench.chaos.result import IN_HAND_MIN
-from bench.chaos.victims import Aim, Victims
+from bench.chaos.victims import PreparedFault, Victims
 from deploy.local import LocalClusterError
 from tests.support.bench_simulation import LEDGER_FAULTS, TARGET, Simulation, simulating
 from tests.support.shell import Shell
@@ -55,9 +55,9 @@ class Site:
         return MagicMock(gauge=lambda name: (self.watch_gauges[name],))
 
     def victims(self, *arguments: Any) -> Mock:
-        def aim(fault: ScheduledFault) -> Aim:
+        def aim(fault: ScheduledFault) -> PreparedFault:
             strike = self.effects.get(fault.kind.name, lambda: None)
-            harmless = Aim("somebody", strike, mend=lambda: None)
+            harmless = PreparedFault("somebody", strike, mend=lambda: None)
             if fault.kind.victim is FaultTarget.EVERYTHING:
                 return harmless._replace(check=Victims(*arguments).aim(fault).check)
             return harmless

@@ -15,7 +15,7 @@ import pytest
 from bench.failure import BenchFailure
 from bench.micro.instructions import CountError
 from bench.private_hub import rounds, scaling, soak
-from bench.private_hub.drain_markers import Drain, Moment
+from bench.private_hub.drain_markers import CpuReading, Drain
 from bench.private_hub.soak import ResourceSample
 from bench.reports.benchmark_result import ROUTER
 from deploy.local import LocalClusterError
@@ -92,7 +92,7 @@ class IdleForwarder:
 
 @pytest.fixture
 def hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Simulation]:
-    async def watch(_begin: object, moment: Callable[[], Moment], *_: object) -> Drain:
+    async def watch(_begin: object, moment: Callable[[], CpuReading], *_: object) -> Drain:
         begin = moment()
         simulation.sleep(5)
         return Drain(begin, moment(), run_up_left=0)

@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from bench.accounting.ledger import FAULTS
-from bench.reports.load_test_result import Bound, LoadResult
+from bench.reports.load_test_result import Bottleneck, LoadResult
 from bench.running_hub import load_test
 from bench.running_hub.clients import bench_client
 from router.broker.connection import VHOST_REFUSED
@@ -58,7 +58,7 @@ def findings(result: LoadResult) -> list[str]:
         "reported": result.ledger.reported - result.ledger.wrongly_refused,
         "not_arrived": result.not_arrived,
         "unserved_clients": result.unserved_clients,
-        "missed_steps": sum(step.bound is not Bound.NONE for step in result.steps),
+        "missed_steps": sum(step.bound is not Bottleneck.NONE for step in result.steps),
         "interrupted": int(result.interrupted),
     }
     return [*result.ledger.faults, *(f"{name}={count}" for name, count in counts.items() if count)]
@@ -121,7 +121,7 @@ def test_a_load_test_exits_with_1_if_the_hub_misses_the_latency_limit_at_the_fir
 ) -> None:
     hub.midway(lambda: hub.pause(ABOVE_THE_LIMIT_SECONDS))
     code, result = run(shell)
-    assert (code, findings(result), result.bound) == (1, ["missed_steps=1"], Bound.HUB)
+    assert (code, findings(result), result.bound) == (1, ["missed_steps=1"], Bottleneck.HUB)
 
 
 def test_a_load_test_exits_with_1_if_a_backlog_ends_its_first_step_within_the_latency_limit(
@@ -131,7 +131,7 @@ def test_a_load_test_exits_with_1_if_a_backlog_ends_its_first_step_within_the_la
     monkeypatch.setattr(load_test, "OUTSTANDING_MAX", 5)
     hub.midway(lambda: hub.pause(0.5), message=2000)
     code, result = run(shell, "--rate 100 --seconds 30")
-    assert (code, findings(result), result.bound) == (1, ["missed_steps=1"], Bound.HUB)
+    assert (code, findings(result), result.bound) == (1, ["missed_steps=1"], Bottleneck.HUB)
 
 
 def test_a_load_test_exits_with_0_if_the_hub_misses_only_a_higher_rate(
@@ -145,14 +145,14 @@ def test_a_load_test_exits_with_0_if_the_hub_misses_only_a_higher_rate(
 @pytest.mark.parametrize(
     ("cause", "bound"),
     [
-        ("busy generator", Bound.GENERATOR),
-        ("stalled generator", Bound.GENERATOR),
-        ("quota", Bound.LOGIN),
-        ("connection limit", Bound.LOGIN),
+        ("busy generator", Bottleneck.GENERATOR),
+        ("stalled generator", Bottleneck.GENERATOR),
+        ("quota", Bottleneck.LOGIN),
+        ("connection limit", Bottleneck.LOGIN),
     ],
 )
 def test_a_load_test_exits_with_3_if_the_first_rate_is_missed_through_no_fault_of_the_hub(
-    shell: Shell, hub: Simulation, monkeypatch: pytest.MonkeyPatch, cause: str, bound: Bound
+    shell: Shell, hub: Simulation, monkeypatch: pytest.MonkeyPatch, cause: str, bound: Bottleneck
 ) -> None:
     def miss_the_limit() -> None:
         hub.pause(ABOVE_THE_LIMIT_SECONDS)

@@ -14,7 +14,7 @@ from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.refusals import NotConvertible
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward, Refuse
-from router.settings.packs import Packs, PacksError, load_checked_pack, pack_digest
+from router.settings.pack_cache import PackCache, PacksError, load_checked_pack, pack_digest
 from tests.support.shell import exit_status
 from tests.unit.router.conversions.making import SCHEMAS, rules, use_case_in, whole
 from tests.unit.router.core import making as core
@@ -264,7 +264,7 @@ def test_a_leaking_rule_or_an_unknown_generation_loads_nowhere(
     code, printed = hubex("convert", "--to", "next", "case.json")
     assert code == 2 and told in printed
     with pytest.raises(PacksError, match=told):
-        Packs(folder.parent).load("next")
+        PackCache(folder.parent).load("next")
 
 
 def test_a_rule_is_refused_if_its_new_name_may_be_that_of_a_patients_field(folder: Path) -> None:
@@ -309,7 +309,7 @@ def test_the_rules_count_in_the_digest_and_are_copied_with_the_pack(
     assert "Rules.toml.txt is not read" in hubex("schemas", "check", "next")[1]
     without = pack_digest(folder)
     (folder / "rules.toml").write_text(RULES)
-    assert Packs(folder.parent).load("next", without)[0] != without
+    assert PackCache(folder.parent).load("next", without)[0] != without
 
 
 @pytest.mark.parametrize(

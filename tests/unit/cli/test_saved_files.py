@@ -10,8 +10,8 @@ import pytest
 from deploy.pki.revocation import parse_source
 from router.core.directory.clients import Client
 from router.directory.file import DirectoryFileError, read_directory, write_directory
+from router.settings.pack_cache import PackCache, pack_digest
 from router.settings.pack_folders import shipped_packs
-from router.settings.packs import Packs, pack_digest
 from tests.support.recette import PACK
 from tests.support.shell import Shell
 from validators.code_maps import read_csv
@@ -161,7 +161,7 @@ def test_a_stored_digest_that_counts_leftovers_stays_valid(tmp_path: Path) -> No
     for file in sorted(pack.rglob("*.json")):
         content = file.read_bytes()
         stored.update(f"{file.relative_to(pack)} {len(content)}\n".encode() + content)
-    packs = Packs(tmp_path)
+    packs = PackCache(tmp_path)
     assert packs.load("copy", stored.hexdigest())[0] == stored.hexdigest()
     assert packs.load("copy", "of another pack")[0] == pack_digest(pack)
 

@@ -10,8 +10,8 @@ import pytest
 
 from cli import app as command_line
 from router.settings.config import load_config
+from router.settings.pack_cache import PackCache, PacksError
 from router.settings.pack_folders import pack_folder, shipped_packs
-from router.settings.packs import Packs, PacksError
 from tests.support.audit import actions_in
 from tests.support.shell import exit_status
 from tests.unit.validators.published_form import published, written, xsds
@@ -123,7 +123,7 @@ def test_schemas_import_creates_a_usable_model_pack(
     ]
     assert load_pack(target).check(content_bytes(own_message())) == ("RC-EDA",)
     assert sorted(path.name for path in target.parent.iterdir()) == ["models-26.1"]
-    packs = Packs(load_config(None, {}).packs.folder)
+    packs = PackCache(load_config(None, {}).packs.folder)
     assert [packs.load(name)[1].name for name in ("models-26.1", "v1")] == ["models-26.1", "v1"]
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
@@ -220,7 +220,7 @@ def test_an_imported_schema_release_converts_like_the_shipped_schemas_of_its_maj
 ) -> None:
     assert shell("import", str(release(tmp_path / "old", "v1")))[0] == 0
     # It refuses a pack that cannot hold the hub's error reports.
-    Packs(tmp_path / "packs").load("old")
+    PackCache(tmp_path / "packs").load("old")
     (tmp_path / "case.json").write_text(json.dumps(own_message()))
     results = []
     for pack in ("old", "v1"):
@@ -290,7 +290,7 @@ def test_schemas_import_does_not_overwrite_an_existing_model_pack(
 
 def test_loading_a_missing_model_pack_raises_an_error_that_names_it(tmp_path: Path) -> None:
     with pytest.raises(PacksError, match="'v9': manifest.json: No such file or directory"):
-        Packs(tmp_path).load("v9")
+        PackCache(tmp_path).load("v9")
 
 
 def test_a_local_folder_cannot_shadow_a_shipped_model_pack(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from router.core.protocol.overdue import Reason
 from tests.support.shell import Shell
-from watch.api import ClientStatus, Summary, WatchClient
+from watch.api import ClientStatus, WatchClient, WatchSummary
 
 HUNG = ClientStatus("fr.health.hung", Reason.NOT_READING, ("v",), 90.0, messages=3)
 AWAY = ClientStatus("fr.health.away", Reason.NOT_CONNECTED, ("v",), 90.0)
@@ -25,7 +25,7 @@ def late(
         verdicts: list[ClientStatus], *options: str, hears: bool = True
     ) -> tuple[int, list[str], str]:
         monkeypatch.setattr(
-            WatchClient, "summary", lambda _: Summary(hears, None, [], [], verdicts)
+            WatchClient, "summary", lambda _: WatchSummary(hears, None, [], [], verdicts)
         )
         (config := tmp_path / "hubex.toml").touch()
         return Shell(tmp_path, capsys)("trace", "--late", "--config", str(config), *options)

@@ -13,7 +13,7 @@ import pytest
 
 from admin.trace.live import EventFilter
 from admin.trace.period import moment_of
-from admin.trace.wording import Fate
+from admin.trace.wording import MessageState
 from router.observe.events import MessageEvent
 from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
@@ -21,7 +21,7 @@ from tests.support.shell import Shell
 from tests.unit.admin.trace.making import write
 from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, entry, event
 from watch.api import Query
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
 from watch.stream.listening import Listener
@@ -39,7 +39,7 @@ def date(days: float) -> str:
 
 
 class Site:
-    def __init__(self, folder: Path, store: Store, findings: Findings, shell: Shell) -> None:
+    def __init__(self, folder: Path, store: Store, findings: WatchFindings, shell: Shell) -> None:
         self.folder, self.store, self.findings, self.shell = folder, store, findings, shell
         self.said = ""
         self.states: dict[str, str] = {}
@@ -66,7 +66,7 @@ class Site:
 @pytest.fixture
 def site(tmp_path: Path, shell: Shell, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     monkeypatch.setattr("watch.traces.clock_steps.time", Mock(monotonic=lambda: time.time()))
-    findings = Findings()
+    findings = WatchFindings()
     findings.content, findings.listener = CONTENT, Listener(Mock())
     findings.heard_at = time.monotonic()
     file = tmp_path / "watch.sqlite"
@@ -147,7 +147,11 @@ def test_a_case_of_today_shows_its_older_messages_from_the_watch_and_the_log(sit
     site.hears(*events[1:])
     site.log("own.log", *events)
     assert site.trace("case") == (0, ["m20", "m5", "m0"])
-    assert list(site.states.values()) == [Fate.IN_INBOX_BY_LOG(), Fate.IN_INBOX(), Fate.IN_INBOX()]
+    assert list(site.states.values()) == [
+        MessageState.IN_INBOX_BY_LOG(),
+        MessageState.IN_INBOX(),
+        MessageState.IN_INBOX(),
+    ]
     assert site.trace("m5") == (0, ["m5"]) and "own.log" not in site.said
 
 
@@ -165,7 +169,8 @@ def test_all_logs_are_read_and_none_claims_that_no_answer_came(
     first = site.log("a.log", event("one", ago(50)))
     second = site.log("b.log", answer("one", ago(49.9)))
     assert (
-        site.trace(*words, first) == (0, ["one"]) and site.states["one"] == Fate.IN_INBOX_BY_LOG()
+        site.trace(*words, first) == (0, ["one"])
+        and site.states["one"] == MessageState.IN_INBOX_BY_LOG()
     )
     site.trace(*words, first, second)
     assert site.states["one"].startswith("delivered and acknowledged")
@@ -187,7 +192,11 @@ def test_a_gap_is_told_and_leaves_open_whether_an_answer_came(site: Site) -> Non
     site.trace("--since", "10d")
     assert "may lack events from" in site.said
     states = [site.states[each] for each in ("long before", "before", "later")]
-    assert states == [Fate.IN_INBOX(), Fate.IN_INBOX_BY_GAP(), Fate.IN_INBOX()]
+    assert states == [
+        MessageState.IN_INBOX(),
+        MessageState.IN_INBOX_BY_GAP(),
+        MessageState.IN_INBOX(),
+    ]
     assert site.trace("--since", "60h") == (0, ["later"]) and "may lack" not in site.said
 
 

@@ -7,7 +7,7 @@ import pytest
 
 import web.server  # noqa: F401 (it imports every table of codes)
 from admin.trace import story
-from admin.trace.wording import ClientState, Step, Untold
+from admin.trace.wording import ClientState, StageWording, UndeliverableCause
 from router.broker.node_report import ListedNode
 from router.core.protocol.overdue import Reason
 from router.core.routing.delivery import UndeliverableReason
@@ -37,8 +37,8 @@ def test_each_code_has_both_texts_and_the_french_one_needs_no_further_argument(t
 @pytest.mark.parametrize(
     ("table", "names"),
     [
-        (Step, ACTIONS),
-        (Untold, UndeliverableReason),
+        (StageWording, ACTIONS),
+        (UndeliverableCause, UndeliverableReason),
         (ClientState, {*Reason} - {Reason.LOST, Reason.ACK_REFUSED}),
     ],
 )
@@ -51,7 +51,7 @@ def test_each_state_that_an_action_gives_has_its_words():
 
 
 def test_a_value_of_a_later_release_is_shown_as_it_is():
-    assert (Step.named("new"), Step.named("new").french) == ("new", "new")
+    assert (StageWording.named("new"), StageWording.named("new").french) == ("new", "new")
 
 
 def test_phrases_within_a_phrase_are_translated_and_other_texts_are_not():

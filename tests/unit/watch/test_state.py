@@ -13,7 +13,7 @@ from router.observe.events import ACTIONS, MessageEvent, message_event
 from tests.support import seeds
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
 from watch.state import State, statuses
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 
 OTHER = "fr.health.samu770"
 
@@ -121,10 +121,10 @@ def test_the_trace_command_and_the_web_ui_derive_the_same_message_state_from_eve
         if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)
     ]
     assert [each.state for each in own] == [state]
-    with closing(History(tmp_path / "history")) as history:
+    with closing(MessageStore(tmp_path / "history")) as message_store:
         for event in events:
-            history.take([event])
-        row = history.lists.message("v", SDIS, "a_1")
+            message_store.take([event])
+        row = message_store.lists.message("v", SDIS, "a_1")
         assert row is not None and row.state == state
 
 
@@ -182,10 +182,13 @@ def test_the_web_ui_history_reaches_the_same_state_for_any_event_order_and_batch
     both: tuple[list[MessageEvent], list[MessageEvent]],
 ) -> None:
     def stored(batches: list[list[MessageEvent]]) -> object:
-        with TemporaryDirectory() as folder, closing(History(Path(folder, "history"))) as history:
+        with (
+            TemporaryDirectory() as folder,
+            closing(MessageStore(Path(folder, "history"))) as message_store,
+        ):
             for batch in batches:
-                history.take(batch)
-            row = history.lists.message("v", SDIS, "a_1")
+                message_store.take(batch)
+            row = message_store.lists.message("v", SDIS, "a_1")
             return row and row.state
 
     assert stored([both[0]]) == stored([[event] for event in both[1]])

@@ -21,8 +21,8 @@ from web.sandbox.connection import mailboxes
 from web.sandbox.connection.mailboxes import Mailboxes, ReaderState
 from web.sandbox.connection.players import Player
 from web.sandbox.messages.following import Following
-from web.sandbox.messages.history import History
 from web.sandbox.messages.sent_copies import SentCopies
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.recette.runner import Runner
 from web.sandbox.robot import partner
 from web.sandbox.robot.partner import Robots
@@ -102,7 +102,7 @@ def fail_once(monkeypatch: pytest.MonkeyPatch, owner: type, method: str) -> Mock
     (
         ("events", Following, "_take_next"),
         ("sent copies", SentCopies, "_consume"),
-        ("history trimming", History, "trim"),
+        ("history trimming", MessageStore, "trim"),
         ("acceptance runs", Runner, "_publish_often"),
         ("acceptance runs", Runner, "_keep_time"),
         ("robots", Robots, "_all"),

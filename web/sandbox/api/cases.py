@@ -20,7 +20,7 @@ from web.sandbox.follow_ups import KnownCase, follow_ups
 from web.sandbox.messages.contents import title_of
 from web.sandbox.messages.known_cases import known_case, stored_exchange
 from web.sandbox.messages.lists import CASE_ROWS
-from web.sandbox.messages.rows import Copy, MessageRow
+from web.sandbox.messages.rows import MessageRow, StoredBody
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
@@ -58,9 +58,9 @@ async def case(request: Request) -> Response:
     sandbox = sandbox_of(request)
     case_id = request.path_params["id"]
     async with turn(guest_of(request)):
-        rows = sandbox.history.case_messages(party.vhost, party.client.id, case_id)
+        rows = sandbox.message_store.case_messages(party.vhost, party.client.id, case_id)
         name = request.query_params.get("message", "")
-        chosen = sandbox.history.message(party.vhost, party.client.id, name)
+        chosen = sandbox.message_store.message(party.vhost, party.client.id, name)
         if chosen is None or chosen.case_id != case_id:
             chosen = rows[0] if rows else None
         elif chosen.is_namesake and all(row.name != chosen.name for row in rows):
@@ -89,12 +89,14 @@ async def case_between(
 ) -> KnownCase:
     """Return what a party and its partner know of a case, as far as the page may show it."""
     sandbox = sandbox_of(request)
-    history = sandbox.history
+    message_store = sandbox.message_store
     client = party.client.id
     async with turn(guest_of(request)):
-        rows = history.case_messages(party.vhost, client, case_id) if case_id else []
+        rows = message_store.case_messages(party.vhost, client, case_id) if case_id else []
         rows = [row for row in rows if may_read(sandbox, party, row)]
-        stored = stored_exchange(history.copies, rows, client, partner, is_exercise=is_exercise)
+        stored = stored_exchange(
+            message_store.copies, rows, client, partner, is_exercise=is_exercise
+        )
     packs = dict(sandbox.parties.packs)
     return await off_loop(request, lambda: known_case(case_id, client, partner, stored, packs))
 
@@ -105,17 +107,17 @@ def _parties_of(row: MessageRow) -> Pair:
 
 def _delivered_copies(
     sandbox: Sandbox, party: Party, rows: Sequence[MessageRow]
-) -> list[list[Copy] | None]:
+) -> list[list[StoredBody] | None]:
     """Return, for each row's message, the bodies that its recipient got and that `party` may see.
 
     An entry is None if the recipient does not have the message, and [] if the content is unknown or
     withheld. Bodies are counted from the newest message back, and are withheld once their total
     size exceeds `MOST_FOLDED_BYTES`. So are those that the page may not show.
     """
-    found: list[list[Copy] | None] = []
+    found: list[list[StoredBody] | None] = []
     size_bytes = 0
     for row in reversed(rows):
-        copies = sandbox.history.copies.delivered_copies(row, party.client.id)
+        copies = sandbox.message_store.copies.delivered_copies(row, party.client.id)
         size_bytes += sum(len(copy.body) for copy in copies or ())
         is_withheld = size_bytes > MOST_FOLDED_BYTES or not may_read(sandbox, party, row)
         found.append([] if copies and is_withheld else copies)
@@ -124,7 +126,7 @@ def _delivered_copies(
 
 def _tell(
     rows: Sequence[MessageRow],
-    copies: Sequence[list[Copy] | None],
+    copies: Sequence[list[StoredBody] | None],
     exchange: tuple[Pair, bool],
     packs_by_vhost: Mapping[str, Pack],
     vhost: str,
@@ -179,7 +181,7 @@ def _ending(states: Sequence[Case]) -> str:
     return "cancelled" if all(each.is_cancelled for each in states) else "closed"
 
 
-def _parse(copies: Sequence[Copy], packs_by_vhost: Mapping[str, Pack]) -> list[Any]:
+def _parse(copies: Sequence[StoredBody], packs_by_vhost: Mapping[str, Pack]) -> list[Any]:
     """Return the bodies of one message as JSON, or [] if any is unreadable or its vhost is gone."""
     try:
         bodies = [judge(packs_by_vhost[each.vhost], each.body).json or b"" for each in copies]

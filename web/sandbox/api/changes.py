@@ -33,7 +33,7 @@ async def stream(request: Request) -> Response:
     """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
-    number = int(shown) if shown.isdecimal() else sandbox_of(request).history.last_change
+    number = int(shown) if shown.isdecimal() else sandbox_of(request).message_store.last_change
     return ServerSentEvents(request, _changes(sandbox_of(request), party, number))
 
 
@@ -58,7 +58,7 @@ async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerato
             ):
                 stack.enter_context(sandbox.mailboxes.looked_at(each))
         while True:
-            more = sandbox.history.more
+            more = sandbox.message_store.more
             player = sandbox.mailboxes.player(party)
             reading = sandbox.mailboxes.reading(party)
             unheard = translated(sandbox.following.why) if sandbox.following.why else None
@@ -67,10 +67,12 @@ async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerato
                 last_state = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
-                changed = sandbox.history.lists.changed_since(number, party.vhost, party.client.id)
-                changed = sandbox.history.with_namesakes(changed, party.client.id)
+                changed = sandbox.message_store.lists.changed_since(
+                    number, party.vhost, party.client.id
+                )
+                changed = sandbox.message_store.with_namesakes(changed, party.client.id)
             # Skip past other clients' changes too, so that they are not scanned again.
-            number = changed[-1].changed if changed else sandbox.history.last_change
+            number = changed[-1].changed if changed else sandbox.message_store.last_change
             if changed:
                 yield b"event: messages\nid: %d\ndata: %b\n\n" % (
                     number,

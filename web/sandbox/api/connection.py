@@ -32,7 +32,7 @@ async def sheet(request: Request) -> Response:
         )
         faulty = sandbox.automatic_readers.faulty_queues(readings)
         steps = checklist(
-            by, readers, sandbox.history.lists.by_software(party.vhost, party.client.id)
+            by, readers, sandbox.message_store.lists.by_software(party.vhost, party.client.id)
         )
     robot = robot_for(
         sandbox.parties.config, await sandbox.parties.directory(party.vhost), party.client

@@ -67,7 +67,7 @@ async def _again(request: Request, party: Party) -> bytes | None:
     row = row_or_404(sandbox, party, request.query_params["again"])
     party = await party_for(sandbox, party, row)
     pack = sandbox.parties.packs[party.vhost]
-    old = sandbox.history.copies.body(row, party.client.id)
+    old = sandbox.message_store.copies.body(row, party.client.id)
     if old is None:
         return None
     with suppress(ClientError):
@@ -84,7 +84,7 @@ async def _new(request: Request, party: Party) -> bytes | None:
     pack = sandbox.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     case_id = asked.get("case", "")
-    is_real = sandbox.history.lists.is_real_case(party.vhost, party.client.id, case_id)
+    is_real = sandbox.message_store.lists.is_real_case(party.vhost, party.client.id, case_id)
     status = asked.get("status") or ("Actual" if is_real else "Exercise")
     case = await case_between(request, party, case_id, recipient, is_exercise=status == "Exercise")
     if reply := asked.get("reply"):
@@ -105,7 +105,7 @@ async def _request_in(request: Request, party: Party, name: str) -> str:
     """Return the id of the request that a message makes, or "". Raises ApiError 404."""
     sandbox = sandbox_of(request)
     row = row_or_404(sandbox, party, name)
-    copy = sandbox.history.copies.copy(row, party.client.id)
+    copy = sandbox.message_store.copies.copy(row, party.client.id)
     pack = sandbox.parties.packs.get(copy.vhost) if copy else None
     if copy is None or pack is None or not may_read(sandbox, party, row):
         return ""

@@ -16,7 +16,7 @@ from validators.xml.writing import Unwritable
 from watch.state import State, Status
 from web.sandbox.messages.acknowledgements import steps_for
 from web.sandbox.messages.contents import cause_in, indented_xml
-from web.sandbox.messages.rows import Copy, MessageRow
+from web.sandbox.messages.rows import MessageRow, StoredBody
 from web.sandbox.messages.statuses import namesake_row
 from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
@@ -27,13 +27,13 @@ from web.shared.requests import ApiError, answer, guest_of, number_of, off_loop,
 async def messages(request: Request) -> Response:
     """List a client's messages, with the change number `last` at which `stream` should resume."""
     party = await party_of(request)
-    history = sandbox_of(request).history
+    message_store = sandbox_of(request).message_store
     words = request.query_params.get("words", "")
     before = number_of(request, "before", float("inf"))
     async with turn(guest_of(request)):
-        last = history.last_change
-        rows = history.lists.messages(party.vhost, party.client.id, words, before)
-        rows = history.with_namesakes(rows, party.client.id)
+        last = message_store.last_change
+        rows = message_store.lists.messages(party.vhost, party.client.id, words, before)
+        rows = message_store.with_namesakes(rows, party.client.id)
     return answer({"last": last, "messages": rows})
 
 
@@ -47,9 +47,9 @@ async def message(request: Request) -> Response:
     party = await party_of(request)
     sandbox = sandbox_of(request)
     row = row_or_404(sandbox, party, request.path_params["id"])
-    status = sandbox.history.status(row, party.client.id)
-    namesakes = sandbox.history.namesakes(row, party.client.id)
-    all_answers = sandbox.history.lists.answers(row, party.client.id)
+    status = sandbox.message_store.status(row, party.client.id)
+    namesakes = sandbox.message_store.namesakes(row, party.client.id)
+    all_answers = sandbox.message_store.lists.answers(row, party.client.id)
     other_recipients = {each.subject.recipient for each in namesakes}
     answers = [each for each in all_answers if each.sender not in other_recipients]
     pack = sandbox.parties.packs.get(row.vhost)
@@ -113,7 +113,7 @@ def _notice(
 
 def _cause_in(sandbox: Sandbox, party: Party, report: MessageRow) -> str:
     """Return the cause that an error report gives, or "" unless the page has read the report."""
-    body = sandbox.history.copies.body(report, party.client.id)
+    body = sandbox.message_store.copies.body(report, party.client.id)
     pack = sandbox.parties.packs.get(report.vhost)
     return cause_in(body, pack) if body and pack else ""
 
@@ -140,7 +140,7 @@ async def party_for(sandbox: Sandbox, party: Party, row: MessageRow) -> Party:
 
 def row_or_404(sandbox: Sandbox, party: Party, name: str) -> MessageRow:
     """Return the client's message with this name. Raises ApiError 404 if the client has none."""
-    row = sandbox.history.message(party.vhost, party.client.id, name)
+    row = sandbox.message_store.message(party.vhost, party.client.id, name)
     if row is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return row
@@ -153,7 +153,7 @@ async def _content_for(request: Request, party: Party, row: MessageRow) -> dict[
     """
     if not may_read(sandbox_of(request), party, row):
         return None
-    copy = sandbox_of(request).history.copies.copy(row, party.client.id)
+    copy = sandbox_of(request).message_store.copies.copy(row, party.client.id)
     contents = await _contents(request, [copy] if copy else [])
     is_from_hub = row.publisher == sandbox_of(request).parties.config.hub.id
     return contents[0] | {"is_from_hub": is_from_hub} if contents else None
@@ -171,17 +171,17 @@ async def _conversion(
     event = next((each for each in events if each.action == Action.FORWARDED), None)
     if event is None or (event.converted in ("", "json", "xml") and not event.lost):
         return None
-    own: list[Copy] = []
-    other: list[Copy] = []
+    own: list[StoredBody] = []
+    other: list[StoredBody] = []
     is_sender = row.publisher == party.client.id
     if may_read(sandbox_of(request), party, row):
-        history = sandbox_of(request).history
+        message_store = sandbox_of(request).message_store
         other_id = row.recipient if is_sender else row.publisher
-        own = history.copies.copies_at(row, party.client.id)
-        other = history.copies.copies_at(row, party.client.id, by_robot=True)
+        own = message_store.copies.copies_at(row, party.client.id)
+        other = message_store.copies.copies_at(row, party.client.id, by_robot=True)
         # What the other client's page wrote or read is for that client's guests only.
         if not other and other_id in guest_of(request).clients:
-            other = history.copies.copies_at(row, other_id)
+            other = message_store.copies.copies_at(row, other_id)
     sent, arrived = (own, other) if is_sender else (other, own)
     return {
         "sent": await _contents(request, sent),
@@ -191,7 +191,7 @@ async def _conversion(
     }
 
 
-async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]]:
+async def _contents(request: Request, copies: list[StoredBody]) -> list[dict[str, Any]]:
     """Return the content of each copy whose vhost still exists.
 
     The content of a robot's copy has the extra key `robot_pack`.

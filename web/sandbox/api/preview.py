@@ -19,7 +19,7 @@ from router.core.routing.relay import convert_for_reader, needs_fleet
 from validators import Pack
 from validators.documents import judge
 from web.sandbox.messages.contents import as_published
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.state import sandbox_of
 from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, hub_of, off_loop, playable_of
@@ -61,17 +61,19 @@ async def preview(request: Request) -> Response:
     body = await request.body()
     found = await off_loop(request, lambda: preview_of(rules, party.client, body))
     identifier = await off_loop(request, lambda: summary(body).distribution_id)
-    found = replace(found, id_used_for=_reached_by(sandbox_of(request).history, party, identifier))
+    found = replace(
+        found, id_used_for=_reached_by(sandbox_of(request).message_store, party, identifier)
+    )
     return await off_loop(request, lambda: answer(found))
 
 
-def _reached_by(history: History, party: Party, identifier: str) -> tuple[str, ...]:
+def _reached_by(message_store: MessageStore, party: Party, identifier: str) -> tuple[str, ...]:
     """Return the recipients to which the hub has delivered a client's messages with this id."""
     client = party.client.id
-    row = history.lists.message(party.vhost, client, identifier)
+    row = message_store.lists.message(party.vhost, client, identifier)
     if row is None or row.publisher != client:
         return ()
-    statuses = history.status(row, client), *history.namesakes(row, client)
+    statuses = message_store.status(row, client), *message_store.namesakes(row, client)
     return tuple(each.subject.recipient for each in statuses if each and each.is_with_recipient)
 
 

@@ -44,7 +44,7 @@ async def acknowledge(request: Request) -> Response:
     sandbox = sandbox_of(request)
     row = row_or_404(sandbox, party, request.path_params["id"])
     party = await party_for(sandbox, party, row)
-    body = sandbox.history.copies.body(row, party.client.id)
+    body = sandbox.message_store.copies.body(row, party.client.id)
     if body is None or row.recipient != party.client.id:
         raise ApiError(
             409, "Ce message n'a pas été reçu ici.", "This message was not received here."
@@ -82,7 +82,7 @@ async def _send_as_client(request: Request, party: Party, written: bytes, kind: 
         with Audit.of(sandbox.parties.config, guest.person).begin(
             "ihm send", guest=guest.name, client=party.client.id, id=row.id
         ):
-            sandbox.history.keep_body(row, party.client.id, body)
+            sandbox.message_store.keep_body(row, party.client.id, body)
             async with asyncio.timeout(SEND_SECONDS):
                 await send(
                     sandbox.parties.config,

@@ -24,7 +24,7 @@ from watch.state import State
 from web.sandbox.connection.players import Player, Players
 from web.sandbox.connection.software import PAGE_CONNECTION_NAME
 from web.sandbox.messages.contents import message_of
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
 
@@ -57,10 +57,10 @@ class Mailboxes:
     """
 
     def __init__(
-        self, parties: Parties, history: History, players: Players, parts: RestartedParts
+        self, parties: Parties, message_store: MessageStore, players: Players, parts: RestartedParts
     ) -> None:
         self._parties = parties
-        self._history = history
+        self._message_store = message_store
         self._players = players
         self._parts = parts
         self._tasks = TaskScope(partial(parts.failed, "mailboxes"))
@@ -82,7 +82,7 @@ class Mailboxes:
         their unacknowledged messages are back in the inboxes. Raises sqlite3.Error.
         """
         self._players.set(party.client.id, player)
-        self._history.wake()
+        self._message_store.wake()
         if player == Player.SOFTWARE:
             for name in [
                 name for name in self._readers if name.partition("@")[0] == party.client.id
@@ -146,7 +146,7 @@ class Mailboxes:
                 self._set_state(name, ReaderState())
 
     async def _read(self, party: Party) -> None:
-        """Consume a party's inboxes into the history until cancelled; reconnect after errors."""
+        """Store what reaches a party's inboxes until cancelled; reconnect after errors."""
         while True:
             try:
                 login = client_login(
@@ -184,9 +184,9 @@ class Mailboxes:
         )
         if not received.publisher:  # the hub's own report, whose arrival no event will tell
             message = replace(message, state=State.DELIVERED)
-        self._history.keep_body(message, party.client.id, received.body)
+        self._message_store.keep_body(message, party.client.id, received.body)
 
     def _set_state(self, name: str, reading: ReaderState) -> None:
         if self._readings.get(name) != reading:
             self._readings[name] = reading
-            self._history.wake()
+            self._message_store.wake()

@@ -1,1 +1,1 @@
-"""The history of the clients' messages: their states from the hub's events, and their bodies."""
+"""The clients' messages: their states from the hub's events, and their bodies."""

@@ -14,7 +14,7 @@ from router.core.protocol.message_ids import redact
 from router.names import dispatch_queue
 from router.observe.events import Action, MessageEvent
 from watch.state import State, Status
-from web.sandbox.messages.rows import ONE_MESSAGE, Copy, MessageRow
+from web.sandbox.messages.rows import ONE_MESSAGE, MessageRow, StoredBody
 from web.sandbox.messages.statuses import status_for
 
 MOST_PARTS: Final = 20
@@ -27,7 +27,7 @@ _TO_RECIPIENT: Final = "recipient IN (?, '')"
 
 
 class Copies:
-    """Reads the bodies that `History` has stored."""
+    """Reads the bodies that `MessageStore` has stored."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -44,7 +44,7 @@ class Copies:
         ).fetchone()
         return None if row is None else bytes(row[0])
 
-    def copy(self, message: MessageRow, client: str) -> Copy | None:
+    def copy(self, message: MessageRow, client: str) -> StoredBody | None:
         """Return the client's own copy of a body, or else a robot's copy for this client.
 
         Return None if neither is stored.
@@ -52,7 +52,7 @@ class Copies:
         own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
 
-    def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
+    def _sent_copy(self, message: MessageRow, client: str) -> StoredBody | None:
         """Return the router's copy of the last body that the client sent under this id.
 
         Return None if that copy is not stored. If no event gives the body's digest, return the copy
@@ -68,24 +68,24 @@ class Copies:
             return self._only_sent_copy(message, client)
         return self._sent_copy_with(digests[-1], message)
 
-    def _only_sent_copy(self, message: MessageRow, client: str) -> Copy | None:
+    def _only_sent_copy(self, message: MessageRow, client: str) -> StoredBody | None:
         rows = self._database.execute(
             "SELECT vhost, content FROM sent_copy WHERE id = ? AND publisher = ? AND client = ?"
             " LIMIT 2",
             (redact(message.id), message.publisher, client),
         ).fetchall()
-        return Copy(rows[0][0], bytes(rows[0][1])) if len(rows) == 1 else None
+        return StoredBody(rows[0][0], bytes(rows[0][1])) if len(rows) == 1 else None
 
-    def _sent_copy_with(self, digest: str, message: MessageRow) -> Copy | None:
+    def _sent_copy_with(self, digest: str, message: MessageRow) -> StoredBody | None:
         rows = self._database.execute(
             "SELECT vhost, content FROM sent_copy WHERE id = :id AND publisher = :publisher"
             " AND client = :publisher AND sha256 IN (:digest, '')",
             {"id": redact(message.id), "publisher": message.publisher, "digest": digest},
         )
-        copies = (Copy(vhost, bytes(body)) for vhost, body in rows)
+        copies = (StoredBody(vhost, bytes(body)) for vhost, body in rows)
         return next((each for each in copies if sha256(each.body).hexdigest() == digest), None)
 
-    def delivered_copies(self, message: MessageRow, client: str) -> list[Copy] | None:
+    def delivered_copies(self, message: MessageRow, client: str) -> list[StoredBody] | None:
         """Return the bodies that this client may see of what the message's recipient has got.
 
         Return None if the recipient does not have the message. Return [] if the recipient has or
@@ -132,7 +132,7 @@ class Copies:
         ).fetchone()
         return "" if row is None else bytes(row[0]).decode(errors="replace")
 
-    def read_by_robots(self, client: str, case_id: str, before: float) -> list[Copy]:
+    def read_by_robots(self, client: str, case_id: str, before: float) -> list[StoredBody]:
         """Return the bodies naming a case that robots read from a client before a time, in order.
 
         What a robot has refused is left out. Only the robots' last `MOST_RECALLED` copies are
@@ -147,17 +147,23 @@ class Copies:
             " AND arrival.state = 'failed') ORDER BY at",
             {"client": client, "before": before, "case": case_id.encode(), "most": MOST_RECALLED},
         )
-        return [Copy(vhost, bytes(body), is_robots=True) for vhost, body in rows]
+        return [StoredBody(vhost, bytes(body), is_robots=True) for vhost, body in rows]
 
-    def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
+    def _copy_in(self, table: str, message: MessageRow, client: str) -> StoredBody | None:
         row = self._database.execute(
             f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ?"
             f" AND {_TO_RECIPIENT} ORDER BY vhost != ?, at DESC",
             (*message.key[1:], client, redact(message.recipient), message.vhost),
         ).fetchone()
-        return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
+        return (
+            None
+            if row is None
+            else StoredBody(row[0], bytes(row[1]), is_robots=table == "robot_copy")
+        )
 
-    def copies_at(self, message: MessageRow, holder: str, *, by_robot: bool = False) -> list[Copy]:
+    def copies_at(
+        self, message: MessageRow, holder: str, *, by_robot: bool = False
+    ) -> list[StoredBody]:
         """Return the bodies that the client `holder` has of a message.
 
         There are several bodies if a conversion has split the message. With `by_robot`, return the
@@ -178,7 +184,7 @@ class Copies:
             | {"publisher": message.publisher, "recipient": redact(message.recipient)}
             | {"holder": holder, "most": MOST_PARTS},
         )
-        return [Copy(vhost, bytes(body), by_robot) for vhost, body, _ in rows]
+        return [StoredBody(vhost, bytes(body), by_robot) for vhost, body, _ in rows]
 
 
 def _arrived_in_part(forward: MessageEvent) -> bool:

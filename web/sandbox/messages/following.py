@@ -1,7 +1,7 @@
-"""Copies the hub's events from `hubex watch` into the history.
+"""Copies the hub's events from `hubex watch` into the message store.
 
-The watch numbers the events of all routers, and the history stores the last number copied. After a
-restart, copying continues from that number, so no event is missed or copied twice.
+The watch numbers the events of all routers, and the message store keeps the last number copied.
+After a restart, copying continues from that number, so no event is missed or copied twice.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from clientlib.connect import ClientError
 from router.phrases import NOTHING, Phrase, phrase_of
 from router.settings.strict import SettingsError
 from watch.api import EventsError, WatchClient
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.shared.access import Access
 from web.shared.parties import Parties
 
@@ -26,15 +26,15 @@ class Following:
     `why` is the text of the last error, or "" while events arrive.
     """
 
-    def __init__(self, parties: Parties, history: History, access: Access) -> None:
+    def __init__(self, parties: Parties, message_store: MessageStore, access: Access) -> None:
         self._parties = parties
-        self._history = history
+        self._message_store = message_store
         self._access = access
         self._watch = WatchClient(parties.config.watch)
         self.why = NOTHING
 
     async def run(self) -> None:
-        """Copy events into the history until cancelled. Only an internal error is raised."""
+        """Copy events into the message store until cancelled. Only an internal error is raised."""
         while True:
             try:
                 await self._take_next()
@@ -47,7 +47,7 @@ class Following:
                 raise
 
     async def _take_next(self) -> None:
-        after = self._history.heard(SOURCE)
+        after = self._message_store.heard(SOURCE)
         batch = await asyncio.to_thread(self._watch.following, after)
         if not batch.events and batch.last == after:
             return
@@ -58,7 +58,7 @@ class Following:
             for event in events
             if not wanted.isdisjoint({event.sender, event.recipient, event.client})
         ]
-        self._history.take(kept, SOURCE, batch.last)
+        self._message_store.take(kept, SOURCE, batch.last)
 
     async def _wanted(self) -> set[str]:
         """Return the client ids whose events are stored: test clients and guests' clients."""
@@ -75,4 +75,4 @@ class Following:
     def _set_error(self, reason: Phrase) -> None:
         if reason != self.why:
             self.why = reason
-            self._history.wake()
+            self._message_store.wake()

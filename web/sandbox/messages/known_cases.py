@@ -12,12 +12,12 @@ from validators.documents import judge
 from watch.state import State
 from web.sandbox.follow_ups import Earlier, KnownCase
 from web.sandbox.messages.copies import Copies
-from web.sandbox.messages.rows import Copy, MessageRow
+from web.sandbox.messages.rows import MessageRow, StoredBody
 
 MOST_READ_BYTES: Final = 4_000_000
 _NOT_TAKEN: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
 
-Stored = tuple[MessageRow, Copy]
+Stored = tuple[MessageRow, StoredBody]
 
 
 def stored_exchange(

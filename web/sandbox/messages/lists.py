@@ -105,7 +105,7 @@ that the client's page wrote is no part, whatever its id.
 
 
 class MessageLists:
-    """Reads the rows that `History` has stored, as one client may see them."""
+    """Reads the rows that `MessageStore` has stored, as one client may see them."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database

@@ -12,7 +12,7 @@ from router.status.health import Health
 FRESH_SECONDS: Final = 2.0
 
 
-class Passing:
+class RouterHealthCache:
     """Shares one answer of the router among all pages. Use it only on the event loop's thread."""
 
     def __init__(self) -> None:

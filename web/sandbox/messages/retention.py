@@ -1,4 +1,4 @@
-"""Deletes from the message history what is too old, too much, or no longer a client's own."""
+"""Deletes from the message store what is too old, too much, or no longer a client's own."""
 
 import sqlite3
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""The values that the message history stores and returns."""
+"""The values that the message store stores and returns."""
 
 import time
 from typing import Final
@@ -54,7 +54,7 @@ class MessageRow(Struct, frozen=True):
         return self.vhost, redact(self.id), self.publisher
 
 
-class Copy(Struct, frozen=True):
+class StoredBody(Struct, frozen=True):
     """A stored body, written in the message models of `vhost`.
 
     `is_robots` says that a robot wrote or read this copy, and not the client's page.

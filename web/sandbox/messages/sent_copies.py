@@ -17,7 +17,7 @@ from router.names import SANDBOX
 from router.observe.sandbox import SandboxCopy, decode_copy
 from router.settings.strict import SettingsError
 from web.sandbox.messages.contents import published_message
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.shared.fairness import resting
 from web.shared.parties import Parties
 
@@ -26,11 +26,11 @@ PREFETCH: Final = 16
 
 
 class SentCopies:
-    """Consumes the queue `hub.sandbox` into the history. Use it on the event loop's thread."""
+    """Consumes the queue `hub.sandbox` into the message store, on the event loop's thread."""
 
-    def __init__(self, parties: Parties, history: History) -> None:
+    def __init__(self, parties: Parties, message_store: MessageStore) -> None:
         self._parties = parties
-        self._history = history
+        self._message_store = message_store
 
     async def run(self) -> None:
         """Store copies until cancelled, and reconnect after an error."""
@@ -70,4 +70,4 @@ class SentCopies:
             message = published_message(
                 copy.body, self._parties.packs[copy.vhost], copy.vhost, copy.client_id
             )
-            self._history.keep_sent_copy(message, copy.body)
+            self._message_store.keep_sent_copy(message, copy.body)

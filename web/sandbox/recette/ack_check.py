@@ -25,7 +25,7 @@ from web.sandbox.connection.automatic_ack import (
     read_inboxes,
     was_read_automatically,
 )
-from web.sandbox.recette.book import Step
+from web.sandbox.recette.book import RecetteStep
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import TICK_SECONDS, Runner
 from web.sandbox.recette.verdicts import is_fixed
@@ -154,7 +154,7 @@ def fail_steps(
     return has_changed
 
 
-def _kinds_filled_by(step: Step) -> list[str]:
+def _kinds_filled_by(step: RecetteStep) -> list[str]:
     """Return the kind of inbox that gets the robot's message or answer of a step, if any."""
     if step.type == "send":
         return [] if step.is_answer else [names.ACK]

@@ -12,17 +12,17 @@ from msgspec import Meta, Struct
 from web.sandbox.recette import transitions
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
-from web.sandbox.recette.values import Kind, Mark
+from web.sandbox.recette.values import Mark, ValueOutcome
 from web.sandbox.recette.verdicts import is_fixed
 from web.shared.requests import ApiError
 
-_ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
+_ACCEPTABLE: Final = (ValueOutcome.DIFFERENT, ValueOutcome.CONTRADICTION, ValueOutcome.SURPLUS)
 """The kinds of failed values that a tester may accept by giving a reason."""
 MOVES: Final = ("resume", "go", "redo", "resend")
 """The actions after which messages are exchanged."""
 
 
-class Action(Struct, forbid_unknown_fields=True):
+class StepAction(Struct, forbid_unknown_fields=True):
     """A tester's request about the step with the index `step`."""
 
     action: Literal["resume", "go", "redo", "resend", "mark", "rest", "software", "close"]
@@ -34,7 +34,7 @@ class Action(Struct, forbid_unknown_fields=True):
     text: Annotated[str, Meta(max_length=1000)] = ""
 
 
-def apply(runner: Runner, run: Run, asked: Action, name: str) -> None:
+def apply(runner: Runner, run: Run, asked: StepAction, name: str) -> None:
     """Apply the action of the tester `name` to a run, and store it. Raises ApiError (404, 409)."""
     is_over = run.is_closed or is_fixed(run, time.time())
     if asked.action == "close" and is_over:
@@ -72,7 +72,7 @@ def _go_on(runner: Runner, run: Run, step: int) -> None:
         runner.go_to(run, step)
 
 
-def _repeat(runner: Runner, run: Run, asked: Action) -> None:
+def _repeat(runner: Runner, run: Run, asked: StepAction) -> None:
     """Play a step again ("redo"), or only send the robot's message once more ("resend")."""
     attempt = run.attempts[asked.step]
     if asked.attempt not in (None, attempt.number):
@@ -92,7 +92,7 @@ def _repeat(runner: Runner, run: Run, asked: Action) -> None:
         )
 
 
-def _mark(attempt: Attempt, asked: Action, name: str) -> None:
+def _mark(attempt: Attempt, asked: StepAction, name: str) -> None:
     """Store a tester's judgement ("mark") of one value that the software must display.
 
     A tester may also mark a failed value of the kinds in `_ACCEPTABLE`, but never as correct. The
@@ -100,9 +100,15 @@ def _mark(attempt: Attempt, asked: Action, name: str) -> None:
     if the value cannot be marked so, or the step has been redone or resent meanwhile.
     """
     if asked.action == "rest":
-        chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
+        chosen = [
+            value for value in attempt.values if value.kind is ValueOutcome.SHOWN and not value.mark
+        ]
     else:
-        markable = (Kind.SHOWN, *_ACCEPTABLE) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
+        markable = (
+            (ValueOutcome.SHOWN, *_ACCEPTABLE)
+            if asked.mark is not Mark.RIGHT
+            else (ValueOutcome.SHOWN,)
+        )
         chosen = [
             value for value in attempt.values if value.kind in markable and value.path == asked.path
         ]

@@ -34,7 +34,13 @@ from web.sandbox.connection.players import Player
 from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import actions, report, view
 from web.sandbox.recette.ack_check import AckCheck
-from web.sandbox.recette.book import Case, Shelved, own_book, read_book, shelved
+from web.sandbox.recette.book import (
+    RecetteCase,
+    StoredBook,
+    decode_stored_book,
+    own_book,
+    read_book,
+)
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of, report_id_in
 from web.sandbox.recette.offer import OfferedVhost, offer, stages_of
 from web.sandbox.recette.run import Attempt, Run
@@ -108,22 +114,22 @@ def _can_cut(request: Request) -> bool:
     return can_cut
 
 
-def _is_counted(case: Case, can_cut: bool) -> bool:
+def _is_counted(case: RecetteCase, can_cut: bool) -> bool:
     """Return whether a test case is part of its book on this hub."""
     return can_cut or not case.has_cut
 
 
-def _count_cases(book: Shelved, can_cut: bool) -> int:
+def _count_cases(book: StoredBook, can_cut: bool) -> int:
     return sum(_is_counted(book.case(number), can_cut) for number in range(len(book.cases)))
 
 
-def _books(request: Request, party: Party) -> dict[str, Shelved]:
+def _books(request: Request, party: Party) -> dict[str, StoredBook]:
     """Return the books offered to a client, by key.
 
     If a guest has uploaded a copy of one of the hub's books, only the hub's book is listed.
     """
     own = own_book(sandbox_of(request).packs["v3"])
-    books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
+    books = {own.edition.key: decode_stored_book(msgspec.json.encode(own), "hubex")} if own else {}
     for book in _runner(request).store.books(party.client.id):
         books.setdefault(book.edition.key, book)
     return books
@@ -199,7 +205,7 @@ async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 def _listed(
-    book: Shelved,
+    book: StoredBook,
     stages: list[OfferedVhost],
     last: dict[tuple[str, int], view.View],
     resumable: dict[tuple[str, int], str],
@@ -336,7 +342,7 @@ async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Apply a tester's action to a run, and return the run."""
-    asked = await body_of(request, actions.Action)
+    asked = await body_of(request, actions.StepAction)
     guest = guest_of(request)
     identifier = request.path_params["run"]
     async with turn(guest):

@@ -16,8 +16,8 @@ from web.sandbox.recette.step_content import REFERENCES, reference_in
 from web.sandbox.recette.story import envelope_faults
 from web.sandbox.recette.values import (
     CASE,
-    Kind,
     Value,
+    ValueOutcome,
     case_of,
 )
 
@@ -114,7 +114,9 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
     reference_step = content.get("reference", {}).get("step")
     if about is None or about + 1 == len(run.attempts):
         return None
-    differences = [each for each in run.attempts[about + 1].values if each.kind is Kind.DIFFERENT]
+    differences = [
+        each for each in run.attempts[about + 1].values if each.kind is ValueOutcome.DIFFERENT
+    ]
     is_correction = [(each.path, each.due) for each in differences] == [
         ("$.reference.step", reference_step)
     ]
@@ -251,12 +253,12 @@ def _count_early_strays(run: Run, attempt: Attempt) -> None:
 
 
 def _add_surplus(attempt: Attempt, distribution_id: str, model: str) -> None:
-    known = [value.received for value in attempt.values if value.kind is Kind.SURPLUS]
+    known = [value.received for value in attempt.values if value.kind is ValueOutcome.SURPLUS]
     if distribution_id[:300] not in known and len(known) < MOST_REMARKS:
         why = (
             f"Un {model} de ce dossier est arrivé, qu'aucune étape ne demande.",
             f"No step asks for this {model} of the case.",
         )
         attempt.values.append(
-            Value(f"+{len(known) + 1}", Kind.SURPLUS, None, distribution_id[:300], why)
+            Value(f"+{len(known) + 1}", ValueOutcome.SURPLUS, None, distribution_id[:300], why)
         )

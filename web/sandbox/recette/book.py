@@ -50,7 +50,7 @@ _CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
 """The codes by which a message says that something is cancelled."""
 
 
-class Step(
+class RecetteStep(
     Struct,
     frozen=True,
     rename={
@@ -128,13 +128,13 @@ class Step(
         return self.model in ("RC-REF", "RS-ERROR")
 
 
-class Case(Struct, frozen=True):
+class RecetteCase(Struct, frozen=True):
     """One test case of a book: a sequence of messages between the vendor and a robot."""
 
     category: str
     label: str
     description: str
-    steps: tuple[Step, ...]
+    steps: tuple[RecetteStep, ...]
 
     @property
     def is_strict(self) -> bool:
@@ -172,26 +172,26 @@ class Book(Struct, frozen=True):
     """An acceptance book with all its test cases."""
 
     edition: Edition
-    cases: tuple[Case, ...]
+    cases: tuple[RecetteCase, ...]
 
 
-class Shelved(Struct, frozen=True):
+class StoredBook(Struct, frozen=True):
     """A stored book whose cases are decoded only on demand, because there may be thousands."""
 
     edition: Edition
     cases: tuple[msgspec.Raw, ...]
 
-    def case(self, number: int) -> Case:
-        return msgspec.json.decode(self.cases[number], type=Case)
+    def case(self, number: int) -> RecetteCase:
+        return msgspec.json.decode(self.cases[number], type=RecetteCase)
 
 
-def shelved(book_json: bytes, supplier: str) -> Shelved:
+def decode_stored_book(book_json: bytes, supplier: str) -> StoredBook:
     """Decode a stored book except for its cases, and set its supplier."""
-    book = msgspec.json.decode(book_json, type=Shelved)
+    book = msgspec.json.decode(book_json, type=StoredBook)
     return replace(book, edition=replace(book.edition, supplier=supplier))
 
 
-class Finding(Struct, frozen=True):
+class BookFinding(Struct, frozen=True):
     """An error or a warning about a book. `place` names the case and the step."""
 
     place: str
@@ -215,7 +215,7 @@ _Raw = Annotated[list[_RawCategory], Meta(max_length=20)]
 
 def read_book(
     name: str, text: bytes, files: Mapping[str, bytes], packs: Sequence[Pack]
-) -> tuple[Book | None, list[Finding]]:
+) -> tuple[Book | None, list[BookFinding]]:
     """Parse and validate a book; return it (None if it has errors) and all findings.
 
     `files` has the steps' files by name. Each file must be valid in at least one of `packs`.
@@ -223,19 +223,21 @@ def read_book(
     try:
         categories = msgspec.json.decode(decode(text), type=_Raw)
     except Unreadable as error:
-        return None, [Finding(name, f"it {error}")]
+        return None, [BookFinding(name, f"it {error}")]
     except (msgspec.MsgspecError, RecursionError) as error:
-        return None, [Finding(name, f"this is no book in the public format: {error}")]
+        return None, [BookFinding(name, f"this is no book in the public format: {error}")]
     raws = [
         (category.category_label, case) for category in categories for case in category.test_cases
     ]
     if not raws:
-        return None, [Finding(name, "it has no case")]
+        return None, [BookFinding(name, "it has no case")]
     if (
         sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps)
         > MOST_BYTES
     ):
-        return None, [Finding(name, f"the files of its steps have more than {MOST_BYTES} bytes")]
+        return None, [
+            BookFinding(name, f"the files of its steps have more than {MOST_BYTES} bytes")
+        ]
 
     @cache
     def judged(file: str) -> dict[str, Document]:
@@ -244,14 +246,14 @@ def read_book(
         body = decode(files[file]).encode()
         return {_name_of(pack): judge(pack, body) for pack in packs}
 
-    findings: list[Finding] = []
+    findings: list[BookFinding] = []
     cases = []
     for category, raw in raws:
-        steps: list[Step] = []
+        steps: list[RecetteStep] = []
         for number, fields in enumerate(raw.steps, 1):
             step, problems = _read_step(fields, judged)
             place = f"{category}, {raw.label:.200}, step {fields.get('id', number)!s:.200}"
-            findings += (Finding(place, problem, is_error=step is None) for problem in problems)
+            findings += (BookFinding(place, problem, is_error=step is None) for problem in problems)
             steps += [] if step is None else [step]
         size_bytes = sum(len(files[step.file]) for step in steps)
         contents_of_case = [step.content for step in steps]
@@ -263,11 +265,11 @@ def read_book(
             problem = (
                 f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
             )
-            findings.append(Finding(f"{category}, {raw.label}", problem))
+            findings.append(BookFinding(f"{category}, {raw.label}", problem))
         if any(step.cut and (len(raw.steps) > 1 or not case_of(step.content)) for step in steps):
             problem = "a step with `cut` must be the only one, and its file must have a case id"
-            findings.append(Finding(f"{category}, {raw.label}", problem))
-        cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
+            findings.append(BookFinding(f"{category}, {raw.label}", problem))
+        cases.append(RecetteCase(category, raw.label, raw.description or "", tuple(steps)))
     if any(finding.is_error for finding in findings):
         return None, findings
     contents = orjson.dumps([step.content for case in cases for step in case.steps])
@@ -282,10 +284,10 @@ def _name_of(pack: Pack) -> str:
 
 def _read_step(
     fields: dict[str, Any], judge_file: Callable[[str], dict[str, Document]]
-) -> tuple[Step | None, list[str]]:
+) -> tuple[RecetteStep | None, list[str]]:
     """Validate one step, and return it with its warnings, or None with its errors."""
     try:
-        step = msgspec.convert(fields, Step)
+        step = msgspec.convert(fields, RecetteStep)
     except msgspec.ValidationError as error:
         return None, [str(error)]
     try:
@@ -337,7 +339,7 @@ def _is_too_deep(content: dict[str, Any]) -> bool:
     )
 
 
-def _unused_paths(step: Step) -> Iterator[str]:
+def _unused_paths(step: RecetteStep) -> Iterator[str]:
     listed = {"ignored": step.ignored, "overridden": step.overridden, "optional": step.optional}
     for key, paths in listed.items():
         for path in filter(None, paths or ()):

@@ -19,8 +19,8 @@ from web.sandbox.recette.values import (
     SAME_PLACE_DEGREES,
     FieldPath,
     Ids,
-    Kind,
     Value,
+    ValueOutcome,
     family_of,
     id_key,
     is_within,
@@ -139,20 +139,22 @@ class Comparison:
                     yield from found[name]
                 elif self._counts(received[name], (*there, name), self._ignored_received):
                     self.extras.append((*there, name))
-                    yield Value(path_of((*place, name)), Kind.EXTRA, None, received[name])
+                    yield Value(path_of((*place, name)), ValueOutcome.EXTRA, None, received[name])
         elif isinstance(due, list) and isinstance(received, list):
             for at, other in self._pair(due, received, place):
                 if at is not None and other is not None:
                     yield from self._walk(due[at], received[other], (*place, at), (*there, other))
                 elif at is not None and self._counts(due[at], (*place, at), self._may_be_absent):
-                    yield Value(path_of((*place, at)), Kind.DIFFERENT, due[at])
+                    yield Value(path_of((*place, at)), ValueOutcome.DIFFERENT, due[at])
                 elif other is not None and self._counts(
                     received[other], (*there, other), self._ignored_received
                 ):
-                    yield Value(path_of((*place, other)), Kind.DIFFERENT, None, received[other])
+                    yield Value(
+                        path_of((*place, other)), ValueOutcome.DIFFERENT, None, received[other]
+                    )
         elif isinstance(due, dict | list):
             if self._counts(due, place, self._may_be_absent):
-                yield Value(path_of(place), Kind.DIFFERENT, due, received)
+                yield Value(path_of(place), ValueOutcome.DIFFERENT, due, received)
         elif (
             due is not None
             and (value := self._leaf(due, received, place))
@@ -198,7 +200,7 @@ class Comparison:
         elif moment_of(place, due):  # the hub has checked its form, and `times` checks its order
             if time := time_of(place, due, received):
                 self.times[time] = received
-            return None if received is not None else Value(path, Kind.DIFFERENT, due)
+            return None if received is not None else Value(path, ValueOutcome.DIFFERENT, due)
         elif (
             (key := id_key(place, due, "send"))
             and isinstance(received, str)
@@ -207,13 +209,13 @@ class Comparison:
             family = family_of(place)
             if len(own) > _MOST_ID_CHARACTERS:
                 why = "Cet identifiant est trop long.", "This id is too long."
-                return Value(path, Kind.DIFFERENT, due, received, why)
+                return Value(path, ValueOutcome.DIFFERENT, due, received, why)
             if family in BINDING and self._keys.get((family, own), key) != key:
                 why = (
                     "Cet identifiant est déjà celui d'un autre.",
                     "This id already stands for another one.",
                 )
-                return Value(path, Kind.DIFFERENT, self._ids.get(key), received, why)
+                return Value(path, ValueOutcome.DIFFERENT, self._ids.get(key), received, why)
             # A published file gives one id to two notes. Software may give each its own.
             due = (
                 own if family == "free" or self._notes[due] > 1 else self._ids.setdefault(key, own)
@@ -230,7 +232,9 @@ class Comparison:
             is_equal = is_equal or _words(due) <= _words(received)
         if place[-1] in ("lat", "lon") and is_within(place, self._optional):
             is_equal = is_equal or _is_near(due, received)
-        return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
+        return Value(
+            path, ValueOutcome.EQUAL if is_equal else ValueOutcome.DIFFERENT, due, received
+        )
 
     def _plain(self, value: Any) -> Any:
         """Normalise a value to what a person sees. A blank text becomes None."""

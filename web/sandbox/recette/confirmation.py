@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from web.sandbox.recette.book import Edition
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.verdicts import Verdict, is_fixed, verdict_of, worst
+from web.sandbox.recette.verdicts import RecetteVerdict, is_fixed, verdict_of, worst
 
 _ID_DIGITS: Final = 20
 _LABEL_CHARACTERS: Final = 120
@@ -26,7 +26,7 @@ class ReportedCase(Struct, frozen=True):
 
     run_id: str
     label: str
-    verdict: Verdict
+    verdict: RecetteVerdict
     is_provisional: bool = False
     """Whether the verdict could still change when the report was issued."""
 
@@ -47,16 +47,16 @@ class Confirmation(Struct, frozen=True):
     cases: list[ReportedCase]
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> RecetteVerdict:
         return worst(case.verdict for case in self.cases)
 
 
-class Standing(Struct, frozen=True):
+class ConfirmationState(Struct, frozen=True):
     """What has become of a report's verdicts. Only fixed verdicts are confirmed."""
 
     waits_until: float
     """When the last provisional verdict is fixed: 0 if all are, infinity while a run is played."""
-    changed: list[tuple[ReportedCase, Verdict]]
+    changed: list[tuple[ReportedCase, RecetteVerdict]]
     """The cases that have another verdict now, with that verdict."""
 
     @property

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from router.core.directory.clients import Client
-from web.sandbox.recette.book import Step
+from web.sandbox.recette.book import RecetteStep
 from web.sandbox.recette.run import Attempt, Cut, Run
 from web.sandbox.recette.step_content import write
 
@@ -37,7 +37,7 @@ def why_not(client: Client, directory: Iterable[Client]) -> tuple[str, str] | No
     return None
 
 
-def is_due(step: Step, attempt: Attempt) -> bool:
+def is_due(step: RecetteStep, attempt: Attempt) -> bool:
     """Return whether the hub still has to cut, or to send cases, in a step that has begun."""
     is_done = attempt.sent_at if step.type == "receive" else attempt.cut
     return step.cut and bool(attempt.began_at) and not attempt.ended_at and not is_done

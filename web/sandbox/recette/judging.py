@@ -24,8 +24,8 @@ from web.sandbox.recette.step_content import (
 from web.sandbox.recette.story import Story, abridged, envelope_faults, story_faults
 from web.sandbox.recette.times import Time, too_early
 from web.sandbox.recette.values import (
-    Kind,
     Value,
+    ValueOutcome,
     id_key,
     leaves,
     path_of,
@@ -57,7 +57,9 @@ def judge_message(
 def add_contradictions(attempt: Attempt, found: list[Value]) -> None:
     """Add contradictions to a step, except for values that have already failed."""
     blamed = {
-        value.path for value in attempt.values if value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION)
+        value.path
+        for value in attempt.values
+        if value.kind in (ValueOutcome.DIFFERENT, ValueOutcome.CONTRADICTION)
     }
     for value in found[:MOST_EXTRAS]:
         if value.path not in blamed:
@@ -91,12 +93,14 @@ def _judge_in_story(
     )
     for time in too_early([*comparison.times], vendors, robots):
         faults.append(
-            Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why)
+            Value(
+                path_of(time.place), ValueOutcome.CONTRADICTION, None, comparison.times[time], why
+            )
         )
 
     # A wrong id also leaves a note without its patient, and a wrong code no longer matches its
     # label. Report each such mistake only once.
-    different = [value for value in attempt.values if value.kind is Kind.DIFFERENT]
+    different = [value for value in attempt.values if value.kind is ValueOutcome.DIFFERENT]
     labels = {value.path.removesuffix(".code") + ".label" for value in different}
     named = [value.received for value in different]
     add_contradictions(
@@ -153,20 +157,24 @@ def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Compa
     attempt.status = read.status
     status_due = _status_due(run, at)
     if status_due:
-        kind = Kind.EQUAL if read.status == status_due else Kind.DIFFERENT
+        kind = ValueOutcome.EQUAL if read.status == status_due else ValueOutcome.DIFFERENT
         values.insert(0, Value("$.distributionStatus", kind, status_due, read.status))
     if read.distribution_kind not in step.right_kinds:
         values.insert(
             0,
             Value(
-                "$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind
+                "$.distributionKind",
+                ValueOutcome.DIFFERENT,
+                step.distribution_kind,
+                read.distribution_kind,
             ),
         )
     unasked = sorted(
-        (value for value in values if value.due is None), key=lambda value: value.kind is Kind.EXTRA
+        (value for value in values if value.due is None),
+        key=lambda value: value.kind is ValueOutcome.EXTRA,
     )
     kept = *(value for value in values if value.due is not None), *unasked[:MOST_EXTRAS]
-    surplus = [value for value in attempt.values if value.kind is Kind.SURPLUS]
+    surplus = [value for value in attempt.values if value.kind is ValueOutcome.SURPLUS]
     attempt.values = [*map(_shortened, kept), *surplus]
     attempt.ids = {key: value for key, value in ids.items() if key not in known}
     return comparison

@@ -10,7 +10,7 @@ from router.core.directory.vhosts import FIRE, Perimeter
 from router.core.message.perimeter import MAY_LEAVE
 from validators import Pack
 from web.sandbox.recette import cuts
-from web.sandbox.recette.book import Case
+from web.sandbox.recette.book import RecetteCase
 from web.sandbox.robot.partner import Robots
 from web.shared.parties import Parties, Party
 
@@ -67,7 +67,7 @@ async def stages_of(
     ]
 
 
-def offer(case: Case, stages: Sequence[OfferedVhost]) -> Offer:
+def offer(case: RecetteCase, stages: Sequence[OfferedVhost]) -> Offer:
     """Choose the vhost and the robot for a test case.
 
     Among the vhosts that can carry the case, prefer the perimeter that the case's category names.
@@ -88,7 +88,7 @@ def offer(case: Case, stages: Sequence[OfferedVhost]) -> Offer:
     return next((each for each in offers if each.partner), offers[0] if offers else nobody)
 
 
-def _offer_on(case: Case, stage: OfferedVhost, is_about_fire: bool) -> Offer:
+def _offer_on(case: RecetteCase, stage: OfferedVhost, is_about_fire: bool) -> Offer:
     if case.has_cut and stage.why_no_cut:
         return Offer(why=stage.why_no_cut)
     party = stage.party

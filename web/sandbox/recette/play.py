@@ -35,8 +35,8 @@ from clientlib.send import kind_of, publish
 from router import names
 from router.core.directory.clients import Client, Format
 from router.settings.config import Config
+from router.settings.pack_cache import PackCache
 from router.settings.pack_folders import pack_folder
-from router.settings.packs import Packs
 from router.tasks import until_one_ends
 from validators import Pack
 from validators.documents import judge
@@ -114,7 +114,7 @@ class Editor:
         Raises ClientError, SettingsError, ServerRefused or HubAway.
         """
         directories = (await directory_in_force(self._config)).directories(self._config.hub.id)
-        packs = Packs(self._config.packs.folder)
+        packs = PackCache(self._config.packs.folder)
         work = []
         for vhost, directory in directories.items():
             client = directory.by_id.get(client_id)

@@ -14,8 +14,8 @@ from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
 from clientlib.display import printable, short_name
 from validators import Lang
-from web.sandbox.recette.confirmation import Confirmation, Standing
-from web.sandbox.recette.verdicts import Verdict
+from web.sandbox.recette.confirmation import Confirmation, ConfirmationState
+from web.sandbox.recette.verdicts import RecetteVerdict
 from web.sandbox.recette.view import View, describe_book
 
 _SCRIPT: Final = 'document.querySelector("button").onclick = () => print();'
@@ -74,7 +74,7 @@ def as_html(report: View, lang: Lang) -> str:
     )
 
 
-def as_confirmation(issued: Confirmation, standing: Standing, lang: Lang) -> str:
+def as_confirmation(issued: Confirmation, standing: ConfirmationState, lang: Lang) -> str:
     """Render the page that confirms a report, or says why the hub does not."""
     return _render(
         "confirmation",
@@ -106,7 +106,9 @@ def _render(name: str, lang: Lang, **values: Any) -> str:
 
 def _is_noteworthy(step: View) -> bool:
     """Return whether a step has begun and did not simply pass at the first attempt."""
-    is_plain = step["verdict"] == Verdict.RIGHT and not step["remarks"] and step["number"] == 1
+    is_plain = (
+        step["verdict"] == RecetteVerdict.RIGHT and not step["remarks"] and step["number"] == 1
+    )
     return bool(step["began_at"]) and not is_plain
 
 
@@ -143,7 +145,7 @@ def as_junit(report: View) -> bytes:
     return written.getvalue()
 
 
-def _lines_with(verdict: Verdict, step: View) -> list[str]:
+def _lines_with(verdict: RecetteVerdict, step: View) -> list[str]:
     values = [value for value in step["values"] if value["verdict"] == verdict]
     return [line for value in values for line in lines_of(value)]
 
@@ -153,14 +155,14 @@ def _test(case_name: str, step: View) -> TestCase:
     test = TestCase(
         _plain(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3)
     )
-    wrong = _lines_with(Verdict.WRONG, step)
-    if step["verdict"] == Verdict.WRONG:
-        failure = Failure(wrong[0], Verdict.WRONG.value)
+    wrong = _lines_with(RecetteVerdict.WRONG, step)
+    if step["verdict"] == RecetteVerdict.WRONG:
+        failure = Failure(wrong[0], RecetteVerdict.WRONG.value)
         failure.text = "\n".join(wrong)
         test.result = [failure]
-    elif step["verdict"] == Verdict.INCOMPLETE:
-        test.result = [Error(_what_is_missing(step), Verdict.INCOMPLETE.value)]
-    close = _lines_with(Verdict.CLOSE, step)
+    elif step["verdict"] == RecetteVerdict.INCOMPLETE:
+        test.result = [Error(_what_is_missing(step), RecetteVerdict.INCOMPLETE.value)]
+    close = _lines_with(RecetteVerdict.CLOSE, step)
     if notes := [*origin_of(step), *close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test

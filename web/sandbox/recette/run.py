@@ -7,12 +7,12 @@ from typing import Any, Final, Literal
 
 from msgspec import Struct
 
-from web.sandbox.recette.book import Case, Edition, Step
+from web.sandbox.recette.book import Edition, RecetteCase, RecetteStep
 from web.sandbox.recette.times import Time
 from web.sandbox.recette.values import (
     Ids,
-    Kind,
     Value,
+    ValueOutcome,
 )
 
 MOST_REMARKS: Final = 20
@@ -97,8 +97,8 @@ class Attempt(Struct):
 
         If the step already has such a failure, the new one is not recorded.
         """
-        if all(value.kind is not Kind.FAULT for value in self.values):
-            self.values.insert(0, Value(path, Kind.FAULT, due, got, (french, english)))
+        if all(value.kind is not ValueOutcome.FAULT for value in self.values):
+            self.values.insert(0, Value(path, ValueOutcome.FAULT, due, got, (french, english)))
         self.ended_at = self.ended_at or now
 
 
@@ -119,7 +119,7 @@ class Run(Struct):
     edition: Edition
     number: int
     """The case's index in its book."""
-    case: Case
+    case: RecetteCase
     attempts: list[Attempt]
     started_at: float
     timeout_seconds: float
@@ -175,7 +175,7 @@ class Run(Struct):
         return any(step.is_answer for step in self.case.steps[at + 1 : at + 2])
 
     @property
-    def timed(self) -> list[tuple[Step, Attempt]]:
+    def timed(self) -> list[tuple[RecetteStep, Attempt]]:
         """The steps whose timeout is running, including steps that the tester has left.
 
         In an attended run, a step in which the vendor sends has no timeout.

@@ -24,7 +24,7 @@ from router.status.health import Health
 from router.tasks import until_one_ends
 from watch.state import State
 from web.sandbox import stories
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.recette import arrivals, cuts, step_content, transitions
 from web.sandbox.recette.ownership import IDLE_SECONDS, choose, in_play, is_idle
 from web.sandbox.recette.run import MOST_REMARKS, Remark, Run, Supplier, step_that_sent
@@ -48,18 +48,20 @@ class Runner:
     it. Methods raise sqlite3.Error.
     """
 
-    def __init__(self, store: RunStore, parties: Parties, robots: Robots, history: History) -> None:
+    def __init__(
+        self, store: RunStore, parties: Parties, robots: Robots, message_store: MessageStore
+    ) -> None:
         self.store = store
         self._parties = parties
         self._robots = robots
-        self._history = history
+        self._message_store = message_store
         self.more = asyncio.Event()
         self.why_away = ""
         """The reason for which all timeouts are suspended, or "" while the hub is up."""
         self.on_save: Callable[[Run], None] = lambda _: None
         """A callback that gets each run that has just been stored."""
         self._started_at = time.time()
-        self._heard = history.last_change
+        self._heard = message_store.last_change
         self._back_at: dict[str, float] = {}
         """The last time at which each robot could not exchange messages, by the robot's id."""
         self._maybe_busy = store.open_ids()
@@ -230,7 +232,9 @@ class Runner:
                 self.save(other)
         if is_fixed(chosen, now):  # a second copy, a late answer, or the end of an old case
             return Claim.ACKNOWLEDGE
-        is_the_pages = self._history.lists.is_sent_by_page(received.publisher, read.distribution_id)
+        is_the_pages = self._message_store.lists.is_sent_by_page(
+            received.publisher, read.distribution_id
+        )
         supplier: Supplier = "page" if is_the_pages else "software"
         at = None
         with self._closing_on_error(chosen):
@@ -361,13 +365,13 @@ class Runner:
     def _note_refusals(self) -> None:
         """Add a remark to open runs for each message of the vendor that the hub has refused.
 
-        The refusals come from the history, because a refused message never reaches the robot.
+        The refusals come from the message store, because a refused message never reaches the robot.
         """
-        if self._heard == self._history.last_change:
+        if self._heard == self._message_store.last_change:
             return
         runs = [run for run in self._changeable_runs(time.time()) if not run.ended_at]
         heard = self._heard
-        self._heard = self._history.last_change
+        self._heard = self._message_store.last_change
         refusals = {
             party: [*self._refusals(heard, *party)]
             for party in {(run.vhost, run.client) for run in runs}
@@ -382,14 +386,14 @@ class Runner:
                 self.save(run)
 
     def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[Remark]:
-        changed = self._history.lists.changed_since(heard, vhost, client)
+        changed = self._message_store.lists.changed_since(heard, vhost, client)
         refused = [
             each
             for each in changed
             if (each.vhost, each.publisher, each.state) == (vhost, client, State.REFUSED)
         ]
         for message in refused[-MOST_REMARKS:]:
-            if status := self._history.status(message, client):
+            if status := self._message_store.status(message, client):
                 french, _, english = (
                     (describe(status).cause or message.reason)
                     .replace(MESSAGE_PATH, "$")

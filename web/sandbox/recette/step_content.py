@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from web.sandbox.recette.book import Step
+from web.sandbox.recette.book import RecetteStep
 from web.sandbox.recette.comparison import is_binding
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import (
@@ -10,8 +10,8 @@ from web.sandbox.recette.values import (
     ONE_STORY_SECONDS,
     Clock,
     FieldPath,
-    Kind,
     Value,
+    ValueOutcome,
     case_of,
     changed,
     family_of,
@@ -91,16 +91,16 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
             )
             is_technical = family_of(place) not in ("", CASE) or place in REFERENCES.values()
             is_shown = not is_technical and not (place[-1] == "code" and is_label_shown)
-        value = Value(path_of(place), Kind.SHOWN, written[place])
+        value = Value(path_of(place), ValueOutcome.SHOWN, written[place])
         if is_shown:
             shown.append(value)
     return [*checks_of(step), *shown]
 
 
-def checks_of(step: Step) -> list[Value]:
+def checks_of(step: RecetteStep) -> list[Value]:
     """Return the statements of the book that a tester rates in a step."""
     return [
-        Value(f"#{number}", Kind.SHOWN, why=(text, text))
+        Value(f"#{number}", ValueOutcome.SHOWN, why=(text, text))
         for number, text in enumerate(step.checks, 1)
     ]
 
@@ -116,7 +116,7 @@ def fixed_values(run: Run, at: int) -> dict[FieldPath, str]:
     return fixed
 
 
-def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
+def _owners(run: Run, step: RecetteStep) -> dict[FieldPath, str]:
     """Return the expected `owner` field of a step that repeats the case's first owner.
 
     The owner is the control room in charge of the emergency case.
@@ -136,7 +136,7 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     return {(step.root, "owner"): run.partner} if is_the_robots else {}
 
 
-def new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, str]:
+def new_owner(run: Run, step: RecetteStep, content: dict[str, Any]) -> dict[FieldPath, str]:
     """Expect the robot as `owner` if the vendor hands the case over to an unknown party."""
     place = step.root, "owner"
     if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):
@@ -147,7 +147,7 @@ def new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, 
     return {place: run.partner} if is_stranger else {}
 
 
-def ignored_paths(run: Run, step: Step) -> tuple[str | None, ...]:
+def ignored_paths(run: Run, step: RecetteStep) -> tuple[str | None, ...]:
     """Return the JSONPaths that the book ignores, and those that the hub removes on the way."""
     author, reader = (run.client, run.partner) if step.type == "send" else (run.partner, run.client)
     is_reduced = author in run.health_side and reader not in run.health_side

@@ -12,11 +12,11 @@ import msgspec
 from msgspec import Struct
 
 from storage.database import transaction
-from web.sandbox.recette.book import Book, Shelved, shelved
-from web.sandbox.recette.confirmation import Confirmation, Standing
+from web.sandbox.recette.book import Book, StoredBook, decode_stored_book
+from web.sandbox.recette.confirmation import Confirmation, ConfirmationState
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.verdicts import (
-    Verdict,
+    RecetteVerdict,
     fixed_at,
     is_finished,
     is_fixed,
@@ -51,7 +51,7 @@ class LastRun(Struct, frozen=True):
     """A summary of the run that is a client's result of one test case."""
 
     id: str
-    verdict: Verdict
+    verdict: RecetteVerdict
     at: float
     pack: str
     is_attended: bool
@@ -91,15 +91,18 @@ class RunStore:
             row = book.edition.key, client, time.time(), msgspec.json.encode(book)
             database.execute("INSERT OR REPLACE INTO recette_book VALUES (?, ?, ?, ?)", row)
 
-    def books(self, client: str) -> list[Shelved]:
+    def books(self, client: str) -> list[StoredBook]:
         """Return the books offered to everybody, then the client's own; each group newest first."""
         return [*self._books_of(EVERYBODY), *self._books_of(client)]
 
-    def _books_of(self, client: str) -> list[Shelved]:
+    def _books_of(self, client: str) -> list[StoredBook]:
         rows = self._database.execute(
             "SELECT book FROM recette_book WHERE client = ? ORDER BY at DESC", (client,)
         )
-        return [shelved(book, "operator" if client == EVERYBODY else "guest") for (book,) in rows]
+        return [
+            decode_stored_book(book, "operator" if client == EVERYBODY else "guest")
+            for (book,) in rows
+        ]
 
     def save(self, run: Run) -> None:
         """Store a run, and close its client's oldest open runs if they exceed the limits."""
@@ -202,16 +205,16 @@ class RunStore:
         ).fetchone()
         return None if row is None else msgspec.json.decode(row[0], type=Confirmation)
 
-    def verdicts_now(self, report: Confirmation) -> dict[str, Verdict]:
+    def verdicts_now(self, report: Confirmation) -> dict[str, RecetteVerdict]:
         """Return the current verdict of each run of a report that is still stored, by run id."""
         query = "SELECT verdict FROM recette_run WHERE id = ?"
         return {
-            case.run_id: Verdict(verdict)
+            case.run_id: RecetteVerdict(verdict)
             for case in report.cases
             for (verdict,) in self._database.execute(query, (case.run_id,))
         }
 
-    def standing(self, report: Confirmation, now: float) -> Standing:
+    def standing(self, report: Confirmation, now: float) -> ConfirmationState:
         """Return whether the verdicts of a report are fixed at `now`, and which have changed."""
         runs = (self.run(report.client, c.run_id) for c in report.cases if c.is_provisional)
         last_fixed_at = max((fixed_at(run) for run in runs if run is not None), default=0.0)
@@ -221,7 +224,7 @@ class RunStore:
             for case in report.cases
             if verdicts.get(case.run_id, case.verdict) != case.verdict
         ]
-        return Standing(last_fixed_at if last_fixed_at > now else 0.0, changed)
+        return ConfirmationState(last_fixed_at if last_fixed_at > now else 0.0, changed)
 
     def run(self, client: str, identifier: str) -> Run | None:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
@@ -290,12 +293,17 @@ class RunStore:
 
     def given_up(self, client: str, summaries: Iterable[LastRun]) -> set[str]:
         """Return the ids of those among these runs that were given up."""
-        unpassed = (Verdict.WRONG, Verdict.INCOMPLETE)  # no other run needs to be decoded
+        unpassed = (
+            RecetteVerdict.WRONG,
+            RecetteVerdict.INCOMPLETE,
+        )  # no other run needs to be decoded
         runs = (self.run(client, each.id) for each in summaries if each.verdict in unpassed)
         return {run.id for run in runs if run is not None and is_given_up(run)}
 
     def _has_ended(self, client: str, summary: LastRun) -> bool:
-        if summary.verdict != Verdict.WRONG:  # the verdict tells, so the run need not be decoded
-            return summary.verdict != Verdict.INCOMPLETE
+        if (
+            summary.verdict != RecetteVerdict.WRONG
+        ):  # the verdict tells, so the run need not be decoded
+            return summary.verdict != RecetteVerdict.INCOMPLETE
         run = self.run(client, summary.id)
         return run is not None and bool(run.ended_at)

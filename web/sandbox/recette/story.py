@@ -20,8 +20,8 @@ from web.sandbox.recette.texts import as_seen
 from web.sandbox.recette.values import (
     SAME_PLACE_DEGREES,
     FieldPath,
-    Kind,
     Value,
+    ValueOutcome,
     changed,
     family_of,
     leaves,
@@ -114,7 +114,7 @@ def envelope_faults(
             "vérifiez l'horloge et le fuseau horaire.",
             "This message is dated before the case began: check the clock and the time zone.",
         )
-        faults.append(Value(sent.path, Kind.CONTRADICTION, received=sent.value, why=why))
+        faults.append(Value(sent.path, ValueOutcome.CONTRADICTION, received=sent.value, why=why))
 
     # A step is compared with the first use case alone, but the partner may read them all.
     for block in JsonField(envelope).each("content")[1:]:
@@ -123,7 +123,7 @@ def envelope_faults(
             "No step asks for this further content.",
         )
         for root in use_case_of({"content": [block.value]}):
-            faults.append(Value(block.path, Kind.CONTRADICTION, received=root, why=why))
+            faults.append(Value(block.path, ValueOutcome.CONTRADICTION, received=root, why=why))
     return faults
 
 
@@ -157,7 +157,7 @@ def _differences(contradictions: Sequence[Contradiction], message: dict[str, Any
     return [
         Value(
             each.path.replace(MESSAGE_PATH, "$"),
-            Kind.CONTRADICTION,
+            ValueOutcome.CONTRADICTION,
             received=_value_at(each.path, message),
             why=(_as_sentence(each.fr), _as_sentence(each.en)),
         )
@@ -232,7 +232,9 @@ def _contradicting_extras(
             and fact in earlier_values
             and _plain(value) not in map(_plain, earlier_values[fact])
         ):
-            yield Value(path_of(place), Kind.CONTRADICTION, earlier_values[fact][-1], value, why)
+            yield Value(
+                path_of(place), ValueOutcome.CONTRADICTION, earlier_values[fact][-1], value, why
+            )
 
 
 def _plain(value: Any) -> Any:
@@ -283,7 +285,7 @@ def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Va
             f"L'étape ne demande pas ce champ, et il {french}.",
             f"The step does not ask for this field, and it {english}.",
         )
-        return Value(f"$.{root}.{field}", Kind.CONTRADICTION, due, received, why)
+        return Value(f"$.{root}.{field}", ValueOutcome.CONTRADICTION, due, received, why)
 
     if believed.is_closed and not asked_for.is_closed:
         status = asked_for.status or None

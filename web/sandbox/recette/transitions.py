@@ -12,7 +12,7 @@ from web.sandbox.recette.step_content import checks_of, values_to_show, write
 from web.sandbox.recette.story import abridged
 from web.sandbox.recette.times import times_written
 from web.sandbox.recette.values import (
-    Kind,
+    ValueOutcome,
 )
 
 _NOT_FINAL: Final = 500
@@ -69,7 +69,7 @@ def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
         reset(run, at + 1)
         run.at = at
     attempt = run.attempts[at]
-    attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
+    attempt.values = [value for value in attempt.values if value.kind is not ValueOutcome.FAULT]
     attempt.began_at = now
     attempt.sent_at = 0.0
     attempt.ended_at = 0.0

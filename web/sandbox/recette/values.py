@@ -66,7 +66,7 @@ _MOST_SEARCHED_VALUES: Final = 20_000
 _WILDCARD: Final = re.compile(r"\.\.|[*:~]")
 
 
-class Kind(StrEnum):
+class ValueOutcome(StrEnum):
     """The outcome of checking one value."""
 
     SHOWN = "shown"
@@ -100,7 +100,7 @@ class Value(Struct):
     """
 
     path: str
-    kind: Kind
+    kind: ValueOutcome
     due: Any = None
     received: Any = None
     why: tuple[str, str] = ("", "")

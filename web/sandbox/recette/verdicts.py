@@ -7,16 +7,16 @@ from typing import Final
 
 from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.values import (
-    Kind,
     Mark,
     Value,
+    ValueOutcome,
 )
 
 LATE_SECONDS: Final = 600.0
 """How long after a run's end its verdict can still change."""
 
 
-class Verdict(StrEnum):
+class RecetteVerdict(StrEnum):
     """The result of a step, a case or a book, listed from worst to best.
 
     A case or a book gets the worst verdict of its parts.
@@ -30,39 +30,43 @@ class Verdict(StrEnum):
     RIGHT = "conforme"
 
 
-def worst(verdicts: Iterable[Verdict]) -> Verdict:
+def worst(verdicts: Iterable[RecetteVerdict]) -> RecetteVerdict:
     """Return the worst of these verdicts, or INCOMPLETE if there are none."""
-    return min(verdicts, key=list(Verdict).index, default=Verdict.INCOMPLETE)
+    return min(verdicts, key=list(RecetteVerdict).index, default=RecetteVerdict.INCOMPLETE)
 
 
-def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
+def verdict_of_value(value: Value, is_attended: bool) -> RecetteVerdict:
     """Return the verdict of one value, taking the tester's mark into account."""
-    if value.kind in (Kind.EQUAL, Kind.EXTRA):
-        return Verdict.RIGHT
+    if value.kind in (ValueOutcome.EQUAL, ValueOutcome.EXTRA):
+        return RecetteVerdict.RIGHT
     if value.mark is Mark.CLOSE and value.comment.strip():
-        return Verdict.CLOSE
-    if value.kind is not Kind.SHOWN or value.mark is Mark.WRONG:
-        return Verdict.WRONG
+        return RecetteVerdict.CLOSE
+    if value.kind is not ValueOutcome.SHOWN or value.mark is Mark.WRONG:
+        return RecetteVerdict.WRONG
     is_open = value.mark is Mark.CLOSE or value.mark is Mark.NONE and is_attended
-    return Verdict.INCOMPLETE if is_open else Verdict.RIGHT
+    return RecetteVerdict.INCOMPLETE if is_open else RecetteVerdict.RIGHT
 
 
-def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
+def verdict_of_step(attempt: Attempt, is_attended: bool) -> RecetteVerdict:
     """Return a step's verdict.
 
     The verdict is the worst of its values' verdicts. It is at best incomplete if the step has not
     ended, or if the web page sent its message or answer in place of the vendor's software.
     """
-    ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
+    ended = (
+        RecetteVerdict.RIGHT
+        if attempt.ended_at and attempt.supplier != "page"
+        else RecetteVerdict.INCOMPLETE
+    )
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
 
-def verdict_of(run: Run) -> Verdict:
+def verdict_of(run: Run) -> RecetteVerdict:
     """Return the worst verdict of a run's steps. An unattended run gets UNSEEN at best."""
     steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
     # A script that echoes the examples passes every step, so only a person can call a run
     # "conforme".
-    return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
+    return steps if run.is_attended else worst((steps, RecetteVerdict.UNSEEN))
 
 
 def is_finished(run: Run) -> bool:
@@ -70,7 +74,7 @@ def is_finished(run: Run) -> bool:
     if not all(attempt.ended_at for attempt in run.attempts):
         return False
     return not run.is_attended or all(
-        verdict_of_step(attempt, is_attended=True) is not Verdict.INCOMPLETE
+        verdict_of_step(attempt, is_attended=True) is not RecetteVerdict.INCOMPLETE
         for attempt in run.attempts
     )
 

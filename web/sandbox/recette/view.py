@@ -13,13 +13,13 @@ from msgspec.structs import asdict
 from admin.models.fields import Models
 from validators import Lang
 from web.sandbox.recette import cuts, step_content
-from web.sandbox.recette.book import Edition, Step
+from web.sandbox.recette.book import Edition, RecetteStep
 from web.sandbox.recette.confirmation import Confirmation
 from web.sandbox.recette.run import Attempt, Remark, Run
 from web.sandbox.recette.texts import difference
-from web.sandbox.recette.values import CASE, Kind, Mark, Value, leaves
+from web.sandbox.recette.values import CASE, Mark, Value, ValueOutcome, leaves
 from web.sandbox.recette.verdicts import (
-    Verdict,
+    RecetteVerdict,
     fixed_at,
     is_given_up,
     verdict_of,
@@ -97,7 +97,7 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
 
     def count(views: Sequence[View]) -> dict[str, int]:
         found = Counter(view["verdict"] for view in views)
-        return {verdict.value: found[verdict] for verdict in reversed(Verdict)}
+        return {verdict.value: found[verdict] for verdict in reversed(RecetteVerdict)}
 
     def each(name: str) -> list[str]:
         return list(dict.fromkeys(run[name] for run in runs if run[name]))
@@ -118,11 +118,15 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
         "cases": count(runs),
         "steps": count(steps),
         "steps_by_page": sum(step["supplier"] == "page" for step in steps),
-        "values_compared": sum(value["kind"] in (Kind.EQUAL, Kind.DIFFERENT) for value in values),
-        "values_looked_at": sum(
-            value["kind"] is Kind.SHOWN and bool(value["mark"]) for value in values
+        "values_compared": sum(
+            value["kind"] in (ValueOutcome.EQUAL, ValueOutcome.DIFFERENT) for value in values
         ),
-        "values_unseen": sum(value["kind"] is Kind.SHOWN and not value["mark"] for value in values),
+        "values_looked_at": sum(
+            value["kind"] is ValueOutcome.SHOWN and bool(value["mark"]) for value in values
+        ),
+        "values_unseen": sum(
+            value["kind"] is ValueOutcome.SHOWN and not value["mark"] for value in values
+        ),
         "runs": runs,
     }
 
@@ -163,7 +167,7 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
     return view
 
 
-def _cut_of(step: Step, attempt: Attempt, lang: Lang) -> View:
+def _cut_of(step: RecetteStep, attempt: Attempt, lang: Lang) -> View:
     """Describe the progress of a step with a cut. Its `at` is 0 until the hub has cut."""
     return {
         "at": attempt.cut.at if attempt.cut else 0.0,
@@ -205,10 +209,14 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
         _labels_of(models, field.nomenclature) if field is not None and field.nomenclature else {}
     )
     why = value.why[lang == "en"]
-    is_sentence = value.kind is Kind.FAULT or not value.path.startswith("$") and bool(why)
+    is_sentence = value.kind is ValueOutcome.FAULT or not value.path.startswith("$") and bool(why)
     due = _text(value.due, labels, lang)
     received = _text(value.received, labels, lang)
-    is_spelled = value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.FAULT) and due and received
+    is_spelled = (
+        value.kind in (ValueOutcome.DIFFERENT, ValueOutcome.CONTRADICTION, ValueOutcome.FAULT)
+        and due
+        and received
+    )
     due_pieces, received_pieces = difference(due, received) if is_spelled else ([], [])
     own_title = titles[-1] if titles else value.path.rpartition(".")[2]
     return {

@@ -105,7 +105,9 @@ async def send_story(request: Request) -> Response:
         )
     pack = hub.parties.packs[party.vhost]
     case_id = order.case or _case_for(_robots(request), robot, party, order)
-    is_real = _robots(request).history.lists.is_real_case(party.vhost, party.client.id, case_id)
+    is_real = _robots(request).message_store.lists.is_real_case(
+        party.vhost, party.client.id, case_id
+    )
     status = "Actual" if is_real else "Exercise"
     body = stories.message(
         order.story, pack, robot.client.id, party.client.id, case_id, status=status
@@ -156,8 +158,8 @@ async def _send(request: Request, robot: Party, party: Party, body: bytes) -> st
 def _case_for(robots: Robots, robot: Party, party: Party, order: StoryRequest) -> str:
     """Return the id of the case for a template: the one that it continues, or else a new one.
 
-    A new id names the template's group, by which the history finds the case again. A case that the
-    client has cancelled or closed is not continued.
+    A new id names the template's group, by which the message store finds the case again. A case
+    that the client has cancelled or closed is not continued.
     """
     group = next(
         each for each in stories.groups() if stories.cards()[order.story] in each["stories"]
@@ -167,7 +169,9 @@ def _case_for(robots: Robots, robot: Party, party: Party, order: StoryRequest) -
     if not order.continues:
         return new_id
     guest = party.client.id
-    last_id = robots.history.copies.last_case_of_robot(robot.client.id, guest, prefix, len(new_id))
+    last_id = robots.message_store.copies.last_case_of_robot(
+        robot.client.id, guest, prefix, len(new_id)
+    )
     if not last_id or robots.case_of(robot, guest, "Exercise", last_id).has_ended:
         return new_id
     return last_id

@@ -40,7 +40,7 @@ from router.settings.strict import SettingsError
 from router.tasks import RestartedParts, TaskScope, cancel_all
 from validators.documents import judge
 from web.sandbox.messages.contents import message_of
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.robot.cases import News, Rescue, RobotCase, news_in
 from web.sandbox.robot.replies import answer_to_request, too_large_to_answer, vehicles_for
 from web.sandbox.robot.turns import MOST_WAITING, Turns
@@ -117,9 +117,11 @@ class Robots:
     `behaviours` has the behaviour that each client has chosen, by client id. It is lost at restart.
     """
 
-    def __init__(self, parties: Parties, history: History, parts: RestartedParts) -> None:
+    def __init__(
+        self, parties: Parties, message_store: MessageStore, parts: RestartedParts
+    ) -> None:
         self._parties = parties
-        self.history = history
+        self.message_store = message_store
         self._parts = parts
         self._tasks = TaskScope(partial(parts.failed, "robots"))
         self.behaviours: dict[str, Behaviour] = {}
@@ -208,7 +210,7 @@ class Robots:
         ):
             message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)
             with suppress(sqlite3.Error):  # on a full disk the robot still answers
-                self.history.keep_robot_copy(message, guest, body)
+                self.message_store.keep_robot_copy(message, guest, body)
 
     async def _all(self) -> list[Party]:
         ihm = self._parties.config.ihm
@@ -328,7 +330,7 @@ class Robots:
     def _recalled(self, robot: Party, guest: str, status: str, case_id: str) -> RobotCase:
         """Rebuild a case from the stored copies of what the robot read before a restart."""
         case = RobotCase()
-        for copy in self.history.copies.read_by_robots(guest, case_id, self._started_at):
+        for copy in self.message_store.copies.read_by_robots(guest, case_id, self._started_at):
             pack = self._parties.packs.get(copy.vhost)
             if pack is None:
                 continue

@@ -14,7 +14,7 @@ import msgspec
 import orjson
 
 from admin.models.examples import value_for
-from admin.models.fields import Field, Models
+from admin.models.fields import ModelField, Models
 from clientlib.compose import KIND_OF_ROOT, date_time, new_id
 from clientlib.messages import USE_CASES
 from validators import Pack
@@ -159,7 +159,7 @@ def _fit_group(
     return fitted
 
 
-def _required_value(field: Field, models: Models) -> Any:
+def _required_value(field: ModelField, models: Models) -> Any:
     if field.kind == "group":
         return {}
     if field.is_date:
@@ -168,7 +168,7 @@ def _required_value(field: Field, models: Models) -> Any:
     return text if _is_admitted(text, field) else value_for(field, models)
 
 
-def _is_admitted(value: Any, field: Field) -> bool:
+def _is_admitted(value: Any, field: ModelField) -> bool:
     if type(value) not in _TYPES[field.kind]:
         return False
     if isinstance(value, str):

@@ -18,7 +18,7 @@ from router.settings.config import Config
 from router.tls.contexts import PkiError, certificate_file
 from web.sandbox.connection.players import Player
 from web.sandbox.specs.kit import kit, zipped
-from web.sandbox.specs.site import Site
+from web.sandbox.specs.site import SpecsSite
 from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
@@ -41,10 +41,10 @@ async def _file(request: Request) -> Response:
 
 
 def _read(request: Request) -> Response:
-    site: Site = request.app.state.specifications
+    site: SpecsSite = request.app.state.specifications
     parties = sandbox_of(request).parties
     if site.vhosts != parties.vhosts:
-        site = request.app.state.specifications = Site(parties.config, parties.vhosts)
+        site = request.app.state.specifications = SpecsSite(parties.config, parties.vhosts)
     name = request.path_params["name"] or "index.html"
     try:
         content = site.read(name)

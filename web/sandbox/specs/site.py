@@ -19,7 +19,7 @@ from markdown_it import MarkdownIt
 from admin.models import words
 from admin.models.compare import compare
 from admin.models.examples import example, text_for
-from admin.models.fields import Field, Models, parents
+from admin.models.fields import ModelField, Models, parents
 from admin.models.text import as_json
 from router.conversions.convert import PIVOT
 from router.core.directory.vhosts import Vhost
@@ -56,7 +56,7 @@ _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 File = Callable[[], bytes]
 
 
-class Site:
+class SpecsSite:
     """The files of the site, each made on first use. `names` lists them. Thread-safe."""
 
     def __init__(self, config: Config, vhosts: tuple[Vhost, ...]) -> None:
@@ -155,7 +155,7 @@ class Site:
         names = {key: name for name, key in _named_lists(models).items()}
         counts = {name: len(found["codes"]) for name, found in _lists(models)}
 
-        def described(field: Field) -> dict[str, Any]:
+        def described(field: ModelField) -> dict[str, Any]:
             listed = names.get((field.codes, field.nomenclature))
             return _field(field, listed, counts[listed] if listed else 0)
 
@@ -191,7 +191,7 @@ def _group(entry: ModelEntry | UseCase, models: Models) -> str:
     return "shared" if may_leave(entry.model, models.manifest) else "health"
 
 
-def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:
+def _field(field: ModelField, listed: str | None, count: int) -> dict[str, Any]:
     """Describe a field for the pages, leaving out empty values."""
     facts = {
         "path": field.name,

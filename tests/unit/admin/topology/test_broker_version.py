@@ -2,7 +2,7 @@
 
 import pytest
 
-from admin.topology.answers import Application, FeatureFlag, Node
+from admin.topology.answers import FeatureFlag, ListedApplication, ListedNode
 from admin.topology.broker_version import all_nodes_can_delay, version_faults, version_warnings
 from deploy.local.broker_command import pinned_version
 from router.names import LOCAL_CLUSTER_NAME
@@ -40,6 +40,9 @@ def test_rabbitmq_before_4_3_gets_a_warning_unless_it_is_the_local_test_broker()
 def test_a_cluster_delays_nacked_messages_only_once_all_its_nodes_are_known_to_be_upgraded(
     versions: tuple[str, ...], flag_state: str, can_delay: bool
 ) -> None:
-    nodes = [Node(applications=(Application("rabbit", each),) if each else ()) for each in versions]
+    nodes = [
+        ListedNode(applications=(ListedApplication("rabbit", each),) if each else ())
+        for each in versions
+    ]
     flags = [FeatureFlag("rabbitmq_4.3.0", flag_state)]
     assert all_nodes_can_delay(nodes, flags) is can_delay

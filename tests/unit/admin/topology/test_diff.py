@@ -18,9 +18,9 @@ from admin.topology.operations import (
     DeleteQueue,
     DeleteUser,
     LockOut,
-    Narrow,
     Operation,
     PutPolicy,
+    RevokeInboxes,
     SetRights,
     SetTopicRights,
     SetUserLimits,
@@ -156,7 +156,7 @@ def test_the_topology_plan_repairs_excess_permissions_and_missing_bindings(confi
     )
     narrow, bind = repaired(config, broken, A).operations
     assert bind == Bind(VHOST, lost)
-    assert isinstance(narrow, Narrow) and narrow.rights in vhost.rights, (
+    assert isinstance(narrow, RevokeInboxes) and narrow.rights in vhost.rights, (
         "and it stops reading the hub's queues"
     )
 

@@ -14,13 +14,13 @@ from admin.topology.impact.matching import (
     lost_vhost,
     pack_impact,
 )
-from admin.topology.impact.results import Impact, PackImpact, TrialFault, TrialResult
+from admin.topology.impact.results import ClientTrial, Impact, PackImpact, TrialFault
 from admin.topology.impact.text import impact_lines
 from admin.topology.summary import SCREEN_LINES
 from router.core.directory.clients import Client, Format
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost
-from watch.history.api import OTHER, HistoryAnswer, Period, TrialCount, TrialError, VhostUse
+from watch.history.api import OTHER, EpochPeriod, HistoryAnswer, TrialCount, TrialError, VhostUse
 
 HERE = Vhost("here", "old", HEALTH)
 THERE = Vhost("there", "v2", HEALTH)
@@ -127,7 +127,7 @@ def test_a_client_has_the_result_of_the_trial_of_the_new_pack_on_that_vhost_only
         for history in (tried(), tried(vhost="there"), tried(pack="another"))
     ]
     faults = (TrialFault("RS-RI", "state", "required", 2),)
-    assert results == [TrialResult(6, 2, 2, faults), None, None]
+    assert results == [ClientTrial(6, 2, 2, faults), None, None]
 
 
 @pytest.mark.parametrize("changes", [[], [row("RS-RI", False, True)]])
@@ -195,9 +195,15 @@ def test_a_long_list_is_cut_unless_it_is_wanted_in_full() -> None:
 @pytest.mark.parametrize(
     ("history", "gap"),
     [
-        (HistoryAnswer(missing=[Period(-500, 0)], vhosts=USES), ""),
-        (HistoryAnswer(missing=[Period(-500, 90), Period(900, 960)]), "lacks 3 min of the last"),
-        (HistoryAnswer(missing=[Period(-500, 27 * DAY_SECONDS)]), "has only about 3 days of"),
+        (HistoryAnswer(missing=[EpochPeriod(-500, 0)], vhosts=USES), ""),
+        (
+            HistoryAnswer(missing=[EpochPeriod(-500, 90), EpochPeriod(900, 960)]),
+            "lacks 3 min of the last",
+        ),
+        (
+            HistoryAnswer(missing=[EpochPeriod(-500, 27 * DAY_SECONDS)]),
+            "has only about 3 days of",
+        ),
         (HistoryAnswer(vhosts=[replace(USES[0], vhost="")]), "an earlier release has counted"),
         (HistoryAnswer(vhosts=[replace(USES[0], model=OTHER)]), "has not kept the model"),
     ],

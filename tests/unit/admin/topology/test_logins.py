@@ -14,7 +14,7 @@ from admin.topology.operations import (
     CreateUser,
     DeleteUser,
     LockOut,
-    Narrow,
+    RevokeInboxes,
     SetRights,
     SetTopicRights,
     SetUserLimits,
@@ -48,8 +48,8 @@ def planned(now: Version, *clients: Client) -> Plan:
     return plan(CONFIG, version(*clients, after=now, vhosts=vhosts), now, applied(CONFIG, now))
 
 
-def only(client: Client, lost: Client, vhost: str = VHOST) -> Narrow:
-    return Narrow(
+def only(client: Client, lost: Client, vhost: str = VHOST) -> RevokeInboxes:
+    return RevokeInboxes(
         vhost,
         login_rights(LOGIN, [client]),
         login_topic_rights(LOGIN, [client]),

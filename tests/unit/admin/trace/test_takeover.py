@@ -22,7 +22,7 @@ from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, event
 from watch.api import EventsError, Query, WatchClient
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
 from watch.state import State
@@ -41,7 +41,7 @@ class Address(WatchPages):
     settings: Config
 
     def __init__(self, folder: Path) -> None:
-        self.findings = Findings()
+        self.findings = WatchFindings()
         self.findings.listener = Listener(Mock())
         self.findings.heard_at = time.monotonic()
         super().__init__(self.findings, folder)

@@ -6,7 +6,7 @@ import pytest
 
 from bench.chaos.faults import (
     KINDS,
-    Act,
+    FaultAction,
     FaultTarget,
     ScheduledFault,
     kinds_of,
@@ -32,7 +32,8 @@ def test_the_chaos_schedule_injects_each_kind_of_fault_once_per_round() -> None:
 
 def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
     killed, frozen = (
-        {kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE)
+        {kind.victim for kind in KINDS if kind.act is act}
+        for act in (FaultAction.KILL, FaultAction.FREEZE)
     )
     assert (
         killed

@@ -7,15 +7,15 @@ from msgspec.structs import replace
 
 from bench.accounting.ledger import Ledger, LedgerResult
 from bench.chaos.faults import KINDS, FaultKind, FaultTarget, kinds_of, victims_among
-from bench.chaos.result import TIMELINE_HEADING, Chaos, Strike, summary, timeline_row
+from bench.chaos.result import TIMELINE_HEADING, Chaos, InjectedFault, summary, timeline_row
 from bench.resource_usage import describe_machine
 
 WORKER, *_ = KINDS
 NODES = next(kind for kind in KINDS if kind.victim is FaultTarget.NODES)
 
 
-def strike(kind: FaultKind = WORKER, **other: Any) -> Strike:
-    usual = Strike(
+def strike(kind: FaultKind = WORKER, **other: Any) -> InjectedFault:
+    usual = InjectedFault(
         at_seconds=1.0,
         kind=kind,
         who="somebody",
@@ -42,7 +42,7 @@ def verdict(*, lost: bool = False) -> LedgerResult:
 EACH = tuple(strike(kind) for kind in KINDS)
 
 
-def chaos(*strikes: Strike, **other: Any) -> Chaos:
+def chaos(*strikes: InjectedFault, **other: Any) -> Chaos:
     """Return the result of a complete run, with `strikes` appended."""
     usual = Chaos(
         command="chaos",

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from bench.chaos.run import Striker
+from bench.chaos.run import FaultInjector
 from deploy.local import LocalClusterError
 
 
@@ -33,7 +33,7 @@ def test_chaos_times_a_slow_boot_and_restarts_only_a_node_that_never_rejoins(
     monkeypatch.setattr("bench.generator.processes.time", clock)
     restart = Mock(side_effect=LocalClusterError("the node does not boot"))
     victims = Mock(whole=lambda: clock.seconds >= boot_seconds, make_whole=restart)
-    striker = Striker(Mock(journals=()), Mock(), victims, rate=10)
+    striker = FaultInjector(Mock(journals=()), Mock(), victims, rate=10)
 
     assert striker._wait_whole(mended_ns=0) == whole_seconds
     assert restart.called == (whole_seconds is None)

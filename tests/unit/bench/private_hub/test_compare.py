@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from bench import realistic_mix as realistic
 from bench.accounting.latency import DIGITS, HIGHEST_US, LOWEST_US, Latency, summarize
 from bench.generator.jobs import ring, routes_of
-from bench.private_hub.compare import PLAIN, Comparison, markdown
+from bench.private_hub.compare import PLAIN, ForwarderComparison, markdown
 from bench.private_hub.hub import make_clients, with_older_recipients
-from bench.reports.benchmark_result import ROUTER, SHOVEL, Options
+from bench.reports.benchmark_result import ROUTER, SHOVEL, RunOptions
 from router.core.directory.clients import Format
 from tests.support.bench_results import a_result, a_round
 
@@ -36,13 +36,13 @@ def test_the_comparison_table_merges_latencies_and_sums_lost_messages_over_all_r
         replace(a_round(1, ROUTER, 1.0, lost=2), latencies=by_format),
         replace(a_round(1, SHOVEL, 1.0), latencies={"json": latency(1000, 100)}),
     )
-    _, _, router, shovel = markdown([Comparison(PLAIN, drains, load)])
+    _, _, router, shovel = markdown([ForwarderComparison(PLAIN, drains, load)])
     assert router == "| 1 | plain | hubex | 2 000 | 40 | 2.0 / 30 | 3 | 0 |"
     assert shovel == "| 1 | plain | shovel | 1 000 | - | 1.0 / 1 | 0 | 0 |"
 
 
 def test_the_realistic_message_mix_gives_each_kind_of_conversion_a_tenth_of_the_senders() -> None:
-    options = realistic.with_realistic_mix(Options())
+    options = realistic.with_realistic_mix(RunOptions())
     clients = make_clients(options.clients, options.xml_share)
     pairs = with_older_recipients(ring(clients), options.converted_share)
     routes = routes_of(pairs, options.xml_senders)

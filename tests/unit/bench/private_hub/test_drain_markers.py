@@ -9,7 +9,7 @@ from bench.failure import LoadError
 from bench.generator.amqp import Address
 from bench.generator.jobs import Target, routes_of
 from bench.messages.bodies import Bodies
-from bench.private_hub.drain_markers import BACK, FRONT, Markers, Moment, with_own_key
+from bench.private_hub.drain_markers import BACK, FRONT, CpuReading, Markers, with_own_key
 from bench.private_hub.hub import MARKER_INBOX, make_clients
 from router.core.directory.clients import Client
 
@@ -26,7 +26,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[float]]:
 
 def made(cpu: list[float], run_up: int = 30) -> Markers:
     markers = Markers(Target(Address("127.0.0.1", 1, "v"), "", "", ""), ROUTES, BODIES, run_up)
-    markers._now = lambda: Moment(time.monotonic(), 0.0, cpu[0])
+    markers._now = lambda: CpuReading(time.monotonic(), 0.0, cpu[0])
     return markers
 
 
@@ -55,7 +55,7 @@ def test_bench_drain_time_runs_from_the_first_start_marker_to_the_last_end_marke
     arrive(markers, 2, BACK)
     assert markers._done.is_set()
     drain = markers.drain()
-    assert (drain.begin, drain.end) == (Moment(101.0, 0.0, 6.0), Moment(111.0, 0.0, 9.5))
+    assert (drain.begin, drain.end) == (CpuReading(101.0, 0.0, 6.0), CpuReading(111.0, 0.0, 9.5))
     assert drain.run_up_left == 6  # one of the run-up, two fronts, three backs
 
 

@@ -8,12 +8,12 @@ from msgspec.structs import replace
 
 from bench.generator.jobs import sender_of
 from bench.private_hub.scaling import TRAFFIC, load_for, scaling_chart, scaling_table
-from bench.reports.benchmark_result import ROUTER, Options, Result, ResultSet
+from bench.reports.benchmark_result import ROUTER, Result, ResultSet, RunOptions
 from tests.support.bench_results import a_result, a_round
 
 
 def measured(dominant_share: float, seconds: float, *cpu_seconds: float) -> Result:
-    options = load_for(Options(worker_cores=0.1), len(cpu_seconds), dominant_share, 10)
+    options = load_for(RunOptions(worker_cores=0.1), len(cpu_seconds), dominant_share, 10)
     one_round = replace(a_round(1, ROUTER, seconds), workers_cpu_seconds=cpu_seconds)
     return replace(a_result(one_round), options=options)
 

@@ -17,7 +17,7 @@ from bench.reports.html_pages import (
     percentile_page,
     thinned,
 )
-from bench.reports.load_test_result import Bound, Circumstances, LoadResult, Sample, Step
+from bench.reports.load_test_result import Bottleneck, Circumstances, LoadResult, RateStep, Sample
 from tests.support.bench_results import FORMATS, MACHINE, MS, record, verdict
 
 LOADS_OR_RUNS = re.compile(r"<script|src=|href=|url\(|@import")
@@ -72,10 +72,10 @@ def a_load(seconds: int = 60, outage: range = range(0)) -> LoadResult:
             sample = replace(sample, arrived_rate=0, p50_ms=None, p99_ms=None)
         samples.append(sample)
     steps = tuple(
-        Step(
+        RateStep(
             rate=sample.asked_rate, start_seconds=sample.seconds - 1, seconds=20, due=8000,
             arrived=8000, latency=sample.p99_ms and latency(int(sample.p99_ms)), held=True,
-            bound=Bound.NONE, generator_cpu_share=0.2,
+            bound=Bottleneck.NONE, generator_cpu_share=0.2,
         )
         for sample in samples[::20]
     )  # fmt: skip
@@ -85,7 +85,7 @@ def a_load(seconds: int = 60, outage: range = range(0)) -> LoadResult:
     )  # fmt: skip
     return LoadResult(
         command="run", started="2026-01-01T00:00:00+0000", verdict="The hub held.", passed=True,
-        interrupted=False, highest_held_rate=1200, bound=Bound.NONE, steps=steps,
+        interrupted=False, highest_held_rate=1200, bound=Bottleneck.NONE, steps=steps,
         samples=tuple(samples), ledger=verdict(), not_arrived=0, circumstances=circumstances,
         unserved_clients=0,
     )  # fmt: skip
@@ -123,11 +123,11 @@ def test_the_report_names_lost_messages_and_counts_those_under_way_apart() -> No
     assert set(FAULTS) <= set(LEDGER_LABELS)
 
 
-@pytest.mark.parametrize("bound", Bound)
-def test_the_report_blames_the_hub_only_for_a_step_that_the_hub_bounded(bound: Bound) -> None:
+@pytest.mark.parametrize("bound", Bottleneck)
+def test_the_report_blames_the_hub_only_for_a_step_that_the_hub_bounded(bound: Bottleneck) -> None:
     result = a_load(2)
     page = html_report(replace(result, steps=(replace(result.steps[0], held=False, bound=bound),)))
-    assert ("or the network to it, missed the limit" in page) == (bound is Bound.HUB)
+    assert ("or the network to it, missed the limit" in page) == (bound is Bottleneck.HUB)
 
 
 def test_thinning_a_day_of_samples_keeps_one_second_of_peak_dip_or_gap() -> None:

@@ -10,9 +10,9 @@ from bench.accounting.journal import RecordKind
 from bench.accounting.ledger import FAULTS, Ledger
 from bench.messages.bodies import Bodies, acknowledging, parse_mix
 from bench.realistic_mix import MIX
-from bench.reports.load_test_result import Bound, Step
+from bench.reports.load_test_result import Bottleneck, RateStep
 from bench.running_hub.clients import CLIENTS_MAX, bench_client
-from bench.running_hub.timeline import Timeline
+from bench.running_hub.timeline import LoadTimeline
 from bench.running_hub.verdict import bound_of_miss, count_unserved, failures, verdict
 from router.core.directory.clients import ID_PATTERN, Client, faults_of
 from router.core.message.envelope import ValidMessage, read_json, read_xml
@@ -95,7 +95,7 @@ def test_a_compacted_ledger_stays_small_and_still_finds_late_faults() -> None:
 
 
 def test_a_resent_message_counts_once_and_an_unsent_one_counts_as_late() -> None:
-    timeline = Timeline(limit_ms=100)
+    timeline = LoadTimeline(limit_ms=100)
     phase = timeline.begin(MS, rate=2, planned=2)
     timeline.add([record(RecordKind.PUBLISHED, 1, 10), record(RecordKind.RESENT, 2, 10)])
     timeline.add([record(RecordKind.RECEIVED, 2, 60), record(RecordKind.RECEIVED, 1, 70)])
@@ -112,7 +112,7 @@ def test_a_resent_message_counts_once_and_an_unsent_one_counts_as_late() -> None
 def test_a_sample_counts_due_and_arrived_messages_up_to_the_same_moment(
     arrived: int, flushed_ms: int, outstanding: int
 ) -> None:
-    timeline = Timeline(limit_ms=100)
+    timeline = LoadTimeline(limit_ms=100)
     timeline.begin(MS, rate=200, planned=1000)
     timeline.add(record(RecordKind.PUBLISHED, number, 1 + 5 * number) for number in range(200))
     timeline.add(record(RecordKind.RECEIVED, number, 8 + 5 * number) for number in range(arrived))
@@ -120,7 +120,7 @@ def test_a_sample_counts_due_and_arrived_messages_up_to_the_same_moment(
 
 
 def test_only_a_delivery_or_report_after_the_last_probes_shows_that_a_client_is_served() -> None:
-    timeline = Timeline(limit_ms=100)
+    timeline = LoadTimeline(limit_ms=100)
     timeline.begin(MS, rate=4, planned=4)
     timeline.add(record(RecordKind.PUBLISHED, 1, 10, client=client) for client in range(4))
     timeline.add([record(RecordKind.RECEIVED, 1, 20, client=0)])
@@ -146,7 +146,7 @@ def test_the_verdict_names_the_bound_of_a_missed_step(
     bound = bound_of_miss(
         cpu_share=cpu_share, stall_ms=stall_ms, p99_ms=2000, is_limited=is_limited
     )
-    held = Step(
+    held = RateStep(
         rate=10,
         start_seconds=0,
         seconds=1,
@@ -154,14 +154,14 @@ def test_the_verdict_names_the_bound_of_a_missed_step(
         arrived=10,
         latency=None,
         held=True,
-        bound=Bound.NONE,
+        bound=Bottleneck.NONE,
         generator_cpu_share=0,
     )
     sentence = verdict(
         [held, replace(held, rate=20, held=False, bound=bound)], CLEAN, 0, 1000, False, 0
     )
     assert "carried 10 " in sentence and words in sentence
-    assert ("capacity is not known" in sentence) == (bound is not Bound.HUB)
+    assert ("capacity is not known" in sentence) == (bound is not Bottleneck.HUB)
 
 
 def test_each_fault_fails_a_run_and_so_does_a_missing_message_unless_interrupted() -> None:

@@ -14,9 +14,9 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import psutil
 import pytest
 
-from deploy.elk.forwarder import Forwarder, Refusals
-from deploy.elk.reading import Reader
-from deploy.elk.store import Document, Store
+from deploy.elk.forwarder import LogForwarder, Refusals
+from deploy.elk.reading import LogReader
+from deploy.elk.store import BulkApi, LogDocument
 from tests.support.rsyslog import RSYSLOG, Rsyslog
 from tests.support.waiting import wait_until
 
@@ -86,10 +86,10 @@ def ship(tmp_path, log, store):
 
     def once():
         with (
-            closing(Reader([log], tmp_path / "state")) as reader,
+            closing(LogReader([log], tmp_path / "state")) as reader,
             closing(Refusals(tmp_path / "hubex-elk-refused.json")) as refusals,
         ):
-            forwarder = Forwarder(reader, Store(store.url, None, None), refusals)
+            forwarder = LogForwarder(reader, BulkApi(store.url, None, None), refusals)
             return any(forwarder.send_new_lines() for _ in range(10))
 
     return once
@@ -341,6 +341,6 @@ def test_the_file_of_refusals_is_bounded_and_keeps_the_newest(tmp_path):
 @pytest.mark.parametrize("saved", ["jo:a$é\n", "\ufeffjo:a$é\r\n", "jo:a$é"])
 def test_the_login_is_the_same_however_its_file_was_saved(tmp_path, store, saved):
     (tmp_path / "login").write_bytes(saved.encode())
-    documents = [Document("1", LINES[0].encode())]
-    assert Store(store.url, None, tmp_path / "login").index(documents) == []
+    documents = [LogDocument("1", LINES[0].encode())]
+    assert BulkApi(store.url, None, tmp_path / "login").index(documents) == []
     assert store.login == f"Basic {base64.b64encode('jo:a$é'.encode()).decode()}"

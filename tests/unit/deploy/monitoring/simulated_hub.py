@@ -32,7 +32,7 @@ from router.observe.recorder import Recorder
 from tests.support.messages import Body, date_time, encoded, message
 from tests.unit.router.core.making import DAY_SECONDS, rules
 from tests.unit.router.session.stage import Publish, Stage
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.tables import MIGRATIONS
 from watch.status import waiting
 from watch.status.client_status import ClientObservation, judge
@@ -146,7 +146,7 @@ class SimulatedHub:
         self._seen: dict[tuple[str, str], ClientObservation] = {}
         self._totals: dict[str, tuple[int, int, int]] = {}
         self._outages = OutageFinder()
-        self._findings = Findings()
+        self._findings = WatchFindings()
         self._findings.listener = SimpleNamespace(is_active=True, behind_seconds=0)  # type: ignore[assignment]
         self._findings.heard_at = inf
         self._was_absent: set[str] = set()

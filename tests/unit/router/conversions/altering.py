@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import orjson
 
-from docs.tables.conversions.packs import Schema, alter_pack
+from docs.tables.conversions.pack_building import Schema, alter_pack
 from tests.support import seeds
 from tests.unit.router.conversions.making import SCHEMAS
 from validators import Pack

@@ -10,9 +10,9 @@ from docs.tables.conversions.messages import SENT as SENT
 from docs.tables.conversions.messages import message_in as message_in
 from docs.tables.conversions.messages import use_case_in as use_case_in
 from docs.tables.conversions.messages import whole as whole
-from docs.tables.conversions.packs import SCHEMAS as SCHEMAS
-from docs.tables.conversions.packs import pack as pack
-from docs.tables.conversions.packs import rules as rules
+from docs.tables.conversions.pack_building import SCHEMAS as SCHEMAS
+from docs.tables.conversions.pack_building import pack as pack
+from docs.tables.conversions.pack_building import rules as rules
 from router.conversions.convert import GENERATIONS, Conversion, Converted, Side
 from router.conversions.refusals import NotConvertible
 from router.conversions.vehicles import Fleet

@@ -5,10 +5,10 @@ from itertools import permutations
 
 import pytest
 
-from docs.tables.conversions.changes import REPEATED, Step, step
+from docs.tables.conversions.changes import REPEATED, ConversionStep, step
 from docs.tables.conversions.messages import FIRE
 from docs.tables.conversions.paths import Leaves, as_path
-from docs.tables.conversions.probing import Probe, flatten, list_fields, locate, probe
+from docs.tables.conversions.probing import ProbeResult, flatten, list_fields, locate, probe
 from router.conversions.convert import FIRE_PERIMETER, TO_FIRE, TO_HEALTH, Side
 from router.conversions.crossing import BY_ROOT
 from router.conversions.refusals import NotConvertible
@@ -20,7 +20,7 @@ from validators.model import Text
 pytestmark = pytest.mark.ci
 
 
-def list_steps(source: Side, target: Side) -> list[Step]:
+def list_steps(source: Side, target: Side) -> list[ConversionStep]:
     """Return the steps of a route: one version at a time, and the change of force at v3."""
 
     def climb(start: int, end: int) -> list[str]:
@@ -67,7 +67,7 @@ class Reader:
         return own, is_named
 
 
-def check_message(reader: Reader, coded: set[str], sent: Leaves, made: Probe) -> None:
+def check_message(reader: Reader, coded: set[str], sent: Leaves, made: ProbeResult) -> None:
     filled = tuple(map(as_path, made.filled))
     for path in filled:
         assert reader.has_filled(as_in_case(path)) or reader.has_filled(path), (

@@ -6,7 +6,7 @@ from typing import Any
 import orjson
 import pytest
 
-from docs.tables.conversions.packs import Schema, alter_pack, like_release
+from docs.tables.conversions.pack_building import Schema, alter_pack, like_release
 from router.conversions.convert import FIRE_PERIMETER, HEALTH_PERIMETER, Conversion, Converted, Side
 from router.conversions.refusals import NotConvertible
 from tests.unit.router.conversions.making import (

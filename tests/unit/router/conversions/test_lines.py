@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from docs.tables.conversions.packs import Schema, alter_pack
+from docs.tables.conversions.pack_building import Schema, alter_pack
 from router.conversions.convert import Conversion, Side
 from router.conversions.crossing import VEHICLE_FIELDS, VEHICLE_ROOTS
 from tests.unit.router.conversions.altering import without_field

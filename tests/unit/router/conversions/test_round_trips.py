@@ -19,7 +19,7 @@ import orjson
 import pytest
 
 from docs.tables.conversions.messages import FIRE, address, read_use_case
-from docs.tables.conversions.packs import like_release
+from docs.tables.conversions.pack_building import like_release
 from docs.tables.conversions.paths import as_path, extend_path, find_leaves, find_node, is_text
 from router.conversions.convert import FIRE_PERIMETER, Conversion, Side
 from router.conversions.refusals import NotConvertible

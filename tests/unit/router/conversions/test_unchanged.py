@@ -7,7 +7,7 @@ import orjson
 import pytest
 
 from docs.tables.conversions.messages import FIRE, address
-from docs.tables.conversions.packs import like_release
+from docs.tables.conversions.pack_building import like_release
 from router.conversions.convert import Conversion, Converted, Side
 from router.conversions.crossing import BY_ROOT
 from router.conversions.field_checks import compile_check, compile_field_checks

@@ -25,8 +25,8 @@ from router.process.machine import collect_closed_connections
 from router.process.worker import Worker
 from router.session.connections import Connections
 from router.settings.config import load_config
+from router.settings.pack_cache import pack_digest
 from router.settings.pack_folders import pack_folder, shipped_packs
-from router.settings.packs import pack_digest
 from router.status.health import DirectorySummary
 from router.tasks import cancel_all
 from tests.support.log_lines import read
@@ -320,7 +320,7 @@ def test_a_trial_that_cannot_check_is_named_while_its_vhost_is_served(
         await stage.hangup()
         assert stage.told[3] == ()
 
-        monkeypatch.setattr("router.settings.packs.load_pack", {}.__getitem__)
+        monkeypatch.setattr("router.settings.pack_cache.load_pack", {}.__getitem__)
         in_use, (fault,) = await trial_of("v1")
         assert in_use == "" and "internal error: KeyError" in fault
 

@@ -25,14 +25,14 @@ from tests.support.history import (
 from watch.asking import TooLarge
 from watch.history import days
 from watch.history.api import (
-    Counts,
+    EpochPeriod,
+    GroupCounts,
     HistoryAnswer,
     HistoryQuery,
     MoreOutages,
-    Period,
 )
 from watch.history.calendar import PARIS, end_of, start_of
-from watch.history.recording import Recorder
+from watch.history.recording import HistoryRecorder
 from watch.history.vocabulary import Vocabulary
 from watch.process.store import Store
 
@@ -61,8 +61,8 @@ def test_messages_count_on_their_day_in_paris(file):
     times = start_of(DAY) - 1, start_of(DAY), midnight - 1, midnight
     fill(file, CONTENT, [delivered(at, A, B, "new") for at in times])
     assert ask(file, by=("day", "vendor")).rows == [
-        Counts(("2025-10-26", "Acme"), delivered=2),
-        Counts(("2025-10-27", "Acme"), delivered=1),
+        GroupCounts(("2025-10-26", "Acme"), delivered=2),
+        GroupCounts(("2025-10-27", "Acme"), delivered=1),
     ]
 
 
@@ -72,7 +72,7 @@ def test_a_dead_letter_counts_for_its_pair_and_model_and_is_no_error_of_its_send
     fill(file, CONTENT, [quick, expired(NOON + 1, quick, "rejected"), expired(NOON + 9, early)])
     by = ("sender", "recipient", "model", "version", "recipient_version")
     found = ask(file, "rows", "errors", by=by)
-    assert found.rows == [Counts((A, B, "RS-EDA", "v1", "v3"), 2, expired=1, rejected=1)]
+    assert found.rows == [GroupCounts((A, B, "RS-EDA", "v1", "v3"), 2, expired=1, rejected=1)]
     assert not found.errors
 
 
@@ -101,11 +101,11 @@ def test_no_name_that_a_sender_has_made_up_is_kept(file):
     fill(file, CONTENT, events)
     found = ask(file, "rows", "lost_fields", by=("sender", "recipient"))
     assert found.rows == [
-        Counts((A, HUB), delivered=1),
-        Counts((A, SDIS), delivered=1),
-        Counts((A, B), refused=1),
-        Counts((A, "other"), refused=2),
-        Counts(("other", B), refused=1),
+        GroupCounts((A, HUB), delivered=1),
+        GroupCounts((A, SDIS), delivered=1),
+        GroupCounts((A, B), refused=1),
+        GroupCounts((A, "other"), refused=2),
+        GroupCounts(("other", B), refused=1),
     ]
     assert {each.field for each in found.lost_fields} == {"other", "patient"}
 
@@ -144,8 +144,8 @@ def test_a_client_has_its_times_presence_outages_certificate_and_versions(file):
 def test_what_was_not_seen_is_missing(file):
     fill(file, CONTENT, seen=[(NOON, NOON + 86_400)])
     assert ask(file).missing == [
-        Period(start_of(DAY), NOON),
-        Period(NOON + 86_400, end_of(NEXT_DAY)),
+        EpochPeriod(start_of(DAY), NOON),
+        EpochPeriod(NOON + 86_400, end_of(NEXT_DAY)),
     ]
 
 
@@ -158,7 +158,7 @@ def test_a_message_is_parked_once_however_often_it_is_replayed(file):
         refused(NOON + 20, A, B, "new", replayed=True),
     ]
     fill(file, CONTENT, events)
-    assert ask(file).rows == [Counts((), delivered=1, refused=1, parked=3, replayed=2)]
+    assert ask(file).rows == [GroupCounts((), delivered=1, refused=1, parked=3, replayed=2)]
 
 
 def test_the_time_to_the_inbox_includes_the_wait_for_a_router(file):
@@ -182,7 +182,7 @@ def test_messages_and_errors_stay_with_the_vendor_that_their_client_then_had(fil
     for vendor, field in (("Acme", "before"), ("Best", "after")):
         found = ask(file, "rows", "errors", content=sold, vendor=vendor, by=("vendor",))
         assert [(each.vendor, each.field) for each in found.errors] == [(vendor, field)]
-        assert found.rows == [Counts((vendor,), refused=1)]
+        assert found.rows == [GroupCounts((vendor,), refused=1)]
 
 
 def test_the_lost_fields_are_of_real_clients_only(file):
@@ -208,8 +208,8 @@ def test_a_partner_hub_adds_a_bounded_number_of_routes_and_every_count_stays_rig
         fill(file, CONTENT, events)
     found = ask(file, "rows", "clients", by=("sender", "model"))
     assert len(found.rows) == 12
-    assert Counts(("other", "other"), delivered=40) in found.rows
-    assert Counts((B, "RS-EDA"), delivered=1) in found.rows
+    assert GroupCounts(("other", "other"), delivered=40) in found.rows
+    assert GroupCounts((B, "RS-EDA"), delivered=1) in found.rows
     assert [(each.sent, each.received) for each in found.clients] == [(50, 0), (0, 51), (1, 0)]
 
 
@@ -249,7 +249,7 @@ def test_a_day_of_the_older_rules_says_so_and_is_connected_only_while_it_was_obs
     fill_older(file, NEXT_DAY, presence={f"{A}\tobserved": half_ms, f"{A}\tconnected": half_ms})
     found = ask(file, "clients", "outages", since=NEXT_DAY, clients=(A,))
     assert (found.missing, found.not_observed) == ([], [])
-    assert found.older_rules == [Period(start_of(NEXT_DAY), end_of(NEXT_DAY))]
+    assert found.older_rules == [EpochPeriod(start_of(NEXT_DAY), end_of(NEXT_DAY))]
     assert (found.clients[0].connected_seconds, found.clients[0].unobserved_seconds) == (
         43_200,
     ) * 2
@@ -261,8 +261,8 @@ def test_days_that_a_wrong_clock_has_stored_as_seen_under_the_older_rules_are_mi
     upgraded_at = start_of(NEXT_DAY) + 3600
     fill(file, CONTENT, seen=[(upgraded_at, upgraded_at + 60)])
     assert ask(file).missing == [
-        Period(start_of(DAY), start_of(NEXT_DAY)),
-        Period(upgraded_at + 60, end_of(NEXT_DAY)),
+        EpochPeriod(start_of(DAY), start_of(NEXT_DAY)),
+        EpochPeriod(upgraded_at + 60, end_of(NEXT_DAY)),
     ]
 
 
@@ -274,7 +274,7 @@ def test_an_error_that_is_read_after_a_change_of_vendor_is_not_the_new_ones(
     with closing(Store(file, may_create=True)) as store:
         if has_known:
             version = Version(number=1, by="", at=datetime.now(PARIS), content=CONTENT)
-            Recorder(store.history).note_vendors(version, NOON, 1)
+            HistoryRecorder(store.history).note_vendors(version, NOON, 1)
         events = [refused(at, A, B, "new") for at in (NOON, NOON + 600)]
         store.take([entry(1, events)], str, 1, Vocabulary(sold, (), {A: NOON + 300}))
     errors = ask(file, "errors", content=sold).errors
@@ -302,6 +302,6 @@ def test_a_new_client_is_not_charged_with_what_was_not_observed_before_it_was_ad
     added = Change(B, ChangeKind.ADDED, 2, "", datetime.fromtimestamp(NOON + 600, PARIS))
     with closing(Store(file)) as store:
         version = Version(number=2, by="", at=added.at, content=CONTENT, changes=(added,))
-        Recorder(store.history).note_vendors(version, NOON + 600, 1)
+        HistoryRecorder(store.history).note_vendors(version, NOON + 600, 1)
     clients = ask(file, "clients", until=DAY, clients=(A, B)).clients
     assert [each.unobserved_seconds for each in clients] == [310, 10]

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from admin.history import days_in
+from admin.history_backup import days_in
 from router.broker.management import ManagementError
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
@@ -18,7 +18,7 @@ from router.core.directory.vhosts import Vhost
 from storage.database import transaction
 from tests.support.history import delivered, entry, refused
 from watch.history.answers import answer
-from watch.history.api import HistoryAnswer, HistoryQuery, Period
+from watch.history.api import EpochPeriod, HistoryAnswer, HistoryQuery
 from watch.history.calendar import start_of
 from watch.history.copies import Assembler, Copy
 from watch.history.days import Day
@@ -78,7 +78,10 @@ def test_of_two_copies_the_fuller_wins_with_the_periods_that_it_covers(stores):
         for day in [day_of(each) for each in stores]:
             store.history.merge(day, 1)
         assert count(store) == 4
-        assert ask(store).missing == [Period(START, START + 100), Period(START + 400, START + 1000)]
+        assert ask(store).missing == [
+            EpochPeriod(START, START + 100),
+            EpochPeriod(START + 400, START + 1000),
+        ]
 
 
 def test_copies_with_equally_many_other_messages_do_not_add_their_periods(stores):
@@ -119,8 +122,8 @@ def test_an_idle_hub_is_seen_but_dropped_batches_and_a_killed_workers_end_are_mi
     for offset, each in enumerate((*batches, batch(2, 5000, worker="hub/0.b"))):
         read(store, [replace(each, offset=offset)])
     assert ask(store, START + 5001).missing == [
-        Period(START, START + 300),
-        Period(START + 498, START + 510),
+        EpochPeriod(START, START + 300),
+        EpochPeriod(START + 498, START + 510),
     ]
 
 
@@ -135,13 +138,13 @@ def test_a_silent_workers_time_is_missing_unless_it_comes_back_with_its_events(s
 
     for number in range(1, 5):
         hear(number, "hub/1.a")
-    assert ask(store, START + 212).missing[1:] == [Period(START + 198, START + 212)]
+    assert ask(store, START + 212).missing[1:] == [EpochPeriod(START + 198, START + 212)]
     for number in range(5, 40):
         hear(number, "hub/1.a")
         if comes_back:
             key = f"hub/0.a:{number - 2}:1:{1000 * (200 + 3 * number)}"
             read(store, [StreamEntry(store.position().offset + 1, key, b"")])
-    lost = [] if comes_back else [Period(START + 198, START + 260)]
+    lost = [] if comes_back else [EpochPeriod(START + 198, START + 260)]
     assert ask(store, START + 317).missing[1:] == lost
 
 

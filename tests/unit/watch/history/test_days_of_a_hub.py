@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.history_world import DAY, FIRST_DAY, HOUR, A, Watch, World
 from tests.support.seeds import chance
-from watch.history.api import Period
+from watch.history.api import EpochPeriod
 from watch.history.calendar import day_of, end_of, start_of
 from watch.history.copies import Copy
 from watch.history.periods import Periods, between, within, without
@@ -25,7 +25,7 @@ def world(tmp_path: Path) -> Iterator[World]:
         yield world
 
 
-def periods(found: Iterable[Period]) -> Periods:
+def periods(found: Iterable[EpochPeriod]) -> Periods:
     return [(each.since, each.until) for each in found]
 
 

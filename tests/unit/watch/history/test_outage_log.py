@@ -10,7 +10,7 @@ from tests.support.judged_room import Room
 from tests.unit.watch.making import NOW
 from watch.history import days
 from watch.history.outage_log import OutageLog
-from watch.status.outages import Fault, Trouble
+from watch.status.outages import OutageFault, Trouble
 
 
 @pytest.fixture
@@ -106,7 +106,7 @@ def test_after_a_long_pause_of_the_rounds_an_absent_room_has_a_new_outage():
     log, key = OutageLog([], 0), ("room", "unread")
     figures = {}
     for at, troubles in (
-        (NOW, [Trouble("room", Fault.UNREAD, 130)]),
+        (NOW, [Trouble("room", OutageFault.UNREAD, 130)]),
         (NOW + 900, []),
         (NOW + 960, []),
     ):
@@ -120,6 +120,6 @@ def test_after_a_long_pause_of_the_rounds_an_absent_room_has_a_new_outage():
 
 def test_cases_that_are_skipped_one_after_the_other_add_one_key():
     log = OutageLog([], 0)
-    skipped = [Trouble("hub", Fault.SKIPPED, 130)]
+    skipped = [Trouble("hub", OutageFault.SKIPPED, 130)]
     rounds = (log.count(skipped, (), NOW + 12 * number) for number in range(100))
     assert len({key for each in rounds for day in each.values() for key in day[days.OUTAGES]}) == 1

@@ -64,7 +64,7 @@ def in_a_process(work, *arguments):
 
 @pytest.mark.parametrize("steps", FIXTURES)
 def test_an_old_file_is_migrated_whole(file, steps, monkeypatch):
-    monkeypatch.setattr("watch.traces.index.PACK_EVENTS", 5)
+    monkeypatch.setattr("watch.traces.index.CHUNK_EVENTS", 5)
     write_old_file(file, steps)
     columns = columns_of(file)
     before = rows_of(file, columns)

@@ -17,7 +17,7 @@ from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, event
 from watch.api import EventsError, Query, WatchClient
-from watch.process.metrics import BLIND_SECONDS, Findings
+from watch.process.metrics import BLIND_SECONDS, WatchFindings
 from watch.process.pages import OPEN_PATHS, WatchPages, require_token
 from watch.process.run import Watch
 from watch.process.store import Store
@@ -32,7 +32,7 @@ def _fixed_date(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def findings(store: Store, file: Path) -> Findings:
+def findings(store: Store, file: Path) -> WatchFindings:
     events = (
         event("late", NOW - 100),
         event("1"),
@@ -53,7 +53,7 @@ def findings(store: Store, file: Path) -> Findings:
 
 
 @pytest.fixture
-def port(findings: Findings, file: Path, tmp_path: Path) -> Iterator[int]:
+def port(findings: WatchFindings, file: Path, tmp_path: Path) -> Iterator[int]:
     (tmp_path / "token").write_text(f"{WATCH_TOKEN}\n")
     settings = WatchConfig(token_file=str(tmp_path / "token"))
     with served(require_token(WatchPages(findings, file).routes(), settings)) as port:
@@ -113,7 +113,7 @@ def test_the_status_summary_and_the_event_search_show_the_same_overdue_message(
 
 @pytest.mark.parametrize("deafness", ["long ago", "disconnected"])
 def test_a_delivery_watch_that_receives_no_events_publishes_no_client_status(
-    port: int, client: WatchClient, findings: Findings, deafness: str
+    port: int, client: WatchClient, findings: WatchFindings, deafness: str
 ) -> None:
     if deafness == "long ago":
         findings.heard_at -= BLIND_SECONDS
@@ -124,7 +124,7 @@ def test_a_delivery_watch_that_receives_no_events_publishes_no_client_status(
 
 
 def test_a_damaged_database_gives_http_503_and_is_flagged_while_metrics_are_still_served(
-    port: int, findings: Findings, store: Store
+    port: int, findings: WatchFindings, store: Store
 ) -> None:
     store.database.execute("UPDATE trace_batch SET lines = x'c1'")
     assert page(port, "/events?id=late", WATCH_TOKEN)[0] == 503 and findings.damage
@@ -154,7 +154,7 @@ def test_every_http_endpoint_except_metrics_and_health_probes_requires_the_token
 def test_the_delivery_watch_is_ready_after_its_first_evaluation_even_without_the_broker(
     tmp_path: Path,
 ) -> None:
-    findings = Findings()
+    findings = WatchFindings()
     with served(WatchPages(findings, tmp_path / "watch.sqlite").routes()) as port:
         assert page(port, "/readyz")[0] == 503
         findings.heard_at = 0.0

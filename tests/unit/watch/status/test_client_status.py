@@ -22,7 +22,7 @@ from watch.status.client_status import (
     judge,
 )
 from watch.status.notices import TURN_MAX_REQUESTS, in_turns
-from watch.status.outages import Fault, OutageFinder
+from watch.status.outages import OutageFault, OutageFinder
 from watch.status.readings import observe_clients
 from watch.status.waiting import WaitingMessage
 
@@ -500,7 +500,7 @@ def test_clients_are_listed_with_the_most_urgent_first() -> None:
     assert [each.client for each in found.statuses] == list(seen)
 
 
-def faults_in_two_rounds(finder: OutageFinder, found: Judgement, now: float) -> list[Fault]:
+def faults_in_two_rounds(finder: OutageFinder, found: Judgement, now: float) -> list[OutageFault]:
     finder.find(found.inboxes, now, now)
     return [outage.blame.fault for outage in finder.find(found.inboxes, now + 130, now + 130)]
 
@@ -513,22 +513,22 @@ def test_a_test_client_or_a_blocked_client_has_no_outage(setting: str) -> None:
 
 def test_a_room_with_an_open_page_gets_another_only_when_a_new_case_lies_unread() -> None:
     finder, old, away = OutageFinder(), message(500), replace(ABSENT, messages=9)
-    assert faults_in_two_rounds(finder, judged(READS, old), 0) == [Fault.UNACKNOWLEDGED]
-    assert faults_in_two_rounds(finder, judged(away, old), 200) == [Fault.UNACKNOWLEDGED]
+    assert faults_in_two_rounds(finder, judged(READS, old), 0) == [OutageFault.UNACKNOWLEDGED]
+    assert faults_in_two_rounds(finder, judged(away, old), 200) == [OutageFault.UNACKNOWLEDGED]
     both = faults_in_two_rounds(finder, judged(away, message(130), old), 400)
-    assert both == [Fault.UNACKNOWLEDGED, Fault.UNREAD]
+    assert both == [OutageFault.UNACKNOWLEDGED, OutageFault.UNREAD]
 
 
 def test_while_the_broker_does_not_answer_only_an_update_that_was_seen_unread_pages() -> None:
     finder, update = OutageFinder(), message(200, use_case="RS-EDA-MAJ")
     assert faults_in_two_rounds(finder, judged(None, update), 0) == []
     finder.find(judged(HUNG, update).inboxes, 200, 200)
-    assert faults_in_two_rounds(finder, judged(None, update), 210) == [Fault.UNREAD]
+    assert faults_in_two_rounds(finder, judged(None, update), 210) == [OutageFault.UNREAD]
 
 
-@pytest.mark.parametrize(("seen", "faults"), [(HUNG, [Fault.UNREAD]), (READS, [])])
+@pytest.mark.parametrize(("seen", "faults"), [(HUNG, [OutageFault.UNREAD]), (READS, [])])
 def test_slow_event_time_delays_the_page_for_an_acknowledgement_but_not_for_an_unread_case(
-    seen: ClientObservation, faults: list[Fault]
+    seen: ClientObservation, faults: list[OutageFault]
 ) -> None:
     finder = OutageFinder()
     for now in range(70):
@@ -539,7 +539,7 @@ def test_slow_event_time_delays_the_page_for_an_acknowledgement_but_not_for_an_u
 
 def test_an_unread_message_whose_event_was_lost_is_an_outage() -> None:
     found = judged(replace(ABSENT, ready_others=1))
-    assert faults_in_two_rounds(OutageFinder(), found, 0) == [Fault.UNREAD]
+    assert faults_in_two_rounds(OutageFinder(), found, 0) == [OutageFault.UNREAD]
 
 
 # ---- positions -----------------------------------------------------------------------------------

@@ -4,7 +4,7 @@ import pytest
 
 from router.core.directory.clients import Client
 from router.core.protocol.overdue import Reason
-from watch.status.failures import Failure
+from watch.status.failures import FailureStreak
 from watch.status.outages import STUCK_SECONDS, InboxFacts, OutageFinder
 
 PARTNER = Client("fr.fire.hub", speaks_for=("fr.fire",))
@@ -21,7 +21,7 @@ def test_an_outage_counts_a_malformed_recipient_without_naming_it(
     has_expired: bool, labels: list[tuple[str, tuple[str, ...]]]
 ) -> None:
     failures = [
-        Failure(
+        FailureStreak(
             vhost="v",
             reader=PARTNER.id,
             recipient=recipient,

@@ -21,11 +21,11 @@ from storage.database import transaction
 from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from watch.api import Events, IndexedEvent, Query, SameWatchClient, WatchClient
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
+from watch.traces import chunks, known_parties
 from watch.traces import index as index_module
-from watch.traces import known_parties, packs
 from watch.traces.index import Index
 from watch.traces.parties import listed_ids
 
@@ -49,9 +49,9 @@ def batch(*events: MessageEvent) -> list[MessageEvent]:
     return list(events)
 
 
-@pytest.fixture(params=[1, 3, 4096], ids="packs of {}".format)
+@pytest.fixture(params=[1, 3, 4096], ids="chunks of {}".format)
 def index(store: Store, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Index:
-    monkeypatch.setattr(index_module, "PACK_EVENTS", request.param)
+    monkeypatch.setattr(index_module, "CHUNK_EVENTS", request.param)
     return store.index
 
 
@@ -77,7 +77,7 @@ def test_the_event_index_returns_events_unchanged_with_consecutive_numbers(index
 def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
     index: Index, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("watch.traces.terms.ERA_BITS", 3)
+    monkeypatch.setattr("watch.traces.terms.SEGMENT_BITS", 3)
     for number in range(50):
         index.add(batch(event(number, case_id=f"case_{number // 2}", message_id=f"m_{number}")), T0)
     answer = event(7, sender=B, recipient=A, kind="Ack", references=f"{A}_7")
@@ -133,7 +133,7 @@ def test_an_event_reader_still_gets_events_after_switching_to_an_older_event_dat
 def test_a_long_poll_on_the_delivery_watch_returns_when_the_next_event_arrives(
     file: Path, index: Index
 ) -> None:
-    findings = Findings()
+    findings = WatchFindings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
         watch = WatchClient(
             WatchConfig(port=port, token_file=secret_file(file.parent, WATCH_TOKEN)), 60.0
@@ -149,7 +149,7 @@ def test_a_long_poll_on_the_delivery_watch_returns_when_the_next_event_arrives(
 
 
 def test_an_invalid_event_query_is_answered_with_http_bad_request(file: Path) -> None:
-    with served(WatchPages(Findings(), file).routes()) as port:
+    with served(WatchPages(WatchFindings(), file).routes()) as port:
         for text in ("most=many", "most=0", "after=x", "form=a"):
             assert page(port, f"/events?{text}")[0] == 400, text
 
@@ -181,7 +181,7 @@ def test_a_search_decodes_only_the_events_of_its_answer(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     store.index.add([event(each, sender=f"fr.health.s{each % 512}") for each in range(4096)], T0)
-    monkeypatch.setattr(packs, "decode_event", decode := Mock(wraps=packs.decode_event))
+    monkeypatch.setattr(chunks, "decode_event", decode := Mock(wraps=chunks.decode_event))
     sent = ids(store.index.newest(Query(sender="fr.health.s7"), T0))
     assert len(sent) == decode.call_count == 8
     assert ids(store.index.find(set(sent))) == sent[::-1]
@@ -207,7 +207,7 @@ def test_many_ids_need_few_requests_unless_an_answer_cannot_hold_their_events(
     events = [event(each) for each in range(4096)]
     with transaction(store.database):
         store.index.add(events, T0)
-    with served(WatchPages(Findings(), file).routes()) as port:
+    with served(WatchPages(WatchFindings(), file).routes()) as port:
         settings = WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))
         client = SameWatchClient(settings)
         found = client.find({each.distribution_id for each in events[:2000]})

@@ -12,8 +12,8 @@ from router.phrases import phrase_of
 from router.status.health import Health, Part, PartKind, report
 from router.status.reasons import Why
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU
-from watch.api import ClientDay, ClientStatus, Summary
-from web.operators.diagnosis import Facts, Rooms, diagnose
+from watch.api import ClientDay, ClientStatus, WatchSummary
+from web.operators.diagnosis import HubFacts, Rooms, diagnose
 from web.shared.causes import BrokerView, Passing
 
 BROKERS = {
@@ -48,7 +48,7 @@ STATUSES = [
 LATE = ClientStatus(SAMU.id, Reason.NOT_ACKNOWLEDGING, ("v",), overdue=1)
 
 
-def facts_of(broker: str, router: str, watch: str, room: ClientStatus) -> Facts:
+def facts_of(broker: str, router: str, watch: str, room: ClientStatus) -> HubFacts:
     no_router = [Part(PartKind.HUB, "hubex", Health.DOWN, "no answer")] * (router != "runs")
     dispatch = QueueDepth(SAMU.dispatch_queue, "v", consumers=int(router != "stopped"))
     view = (
@@ -56,9 +56,9 @@ def facts_of(broker: str, router: str, watch: str, room: ClientStatus) -> Facts:
         if broker == "unasked"
         else BrokerView(queues=(dispatch,))
     )
-    summary = Summary(watch == "hears", None, [], [], [room] * (watch == "hears"))
+    summary = WatchSummary(watch == "hears", None, [], [], [room] * (watch == "hears"))
     parts = report([*BROKERS[broker], *no_router])
-    facts = Facts(NOW, CONTENT, parts, view, summary, others_forward=router == "elsewhere")
+    facts = HubFacts(NOW, CONTENT, parts, view, summary, others_forward=router == "elsewhere")
     return (
         replace(facts, summary=None, watch_error=phrase_of("away")) if watch == "silent" else facts
     )

@@ -18,7 +18,7 @@ from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
 from router.status.health import report
 from router.status.reasons import Why
-from watch.api import ClientStatus, Summary, WatchClient
+from watch.api import ClientStatus, WatchClient, WatchSummary
 from web.operators.overview import Figures, Overview, WaitingQueue, waiting
 from web.shared.causes import Passing
 
@@ -55,7 +55,7 @@ def watched(
     monkeypatch: pytest.MonkeyPatch, *verdicts: ClientStatus, hears: bool = True
 ) -> Figures:
     monkeypatch.setattr(
-        WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts))
+        WatchClient, "summary", lambda _: WatchSummary(hears, None, [], [], list(verdicts))
     )
     monkeypatch.setattr("web.operators.overview.fetch_health", lambda _: report([]))
     return gathering(Api([])).figures(CONTENT)
@@ -90,7 +90,9 @@ def test_the_overview_does_not_infer_a_working_router_from_traffic_during_a_gap_
     now = [time.time()]
     for clock in ("time", "monotonic"):
         monkeypatch.setattr(time, clock, lambda: now[0])
-    monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(True, now[0] - 1, [], [], []))
+    monkeypatch.setattr(
+        WatchClient, "summary", lambda _: WatchSummary(True, now[0] - 1, [], [], [])
+    )
     overview = gathering(Api([queue(f"{DISPATCH_PREFIX}a", 0, consumers=1)]))
     assert overview.figures(CONTENT).passing is Passing.UNPROVEN
     now[0] += pause_seconds

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from admin.trace.wording import Note
+from admin.trace.wording import SearchNote
 from router.names import NO_REFERENCE
 from router.observe.events import MessageEvent
 from router.settings.config import Config
@@ -19,14 +19,14 @@ from tests.support.pages import WATCH_TOKEN, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.api import Query
-from watch.process.metrics import Findings
+from watch.process.metrics import WatchFindings
 from watch.process.pages import WatchPages
 from watch.process.store import Store
 from watch.status.client_status import ClientObservation, Judgement, judge
 from watch.stream.listening import Listener
-from web.operators.counters import Counters
+from web.operators.counters import SharedCounters
 from web.operators.operations import period_asked
-from web.operators.search import Advice, Found, search
+from web.operators.search import Advice, SearchResult, search
 from web.shared.causes import SenderCall
 
 GONE = "fr.health.gone"
@@ -35,7 +35,7 @@ UNDECODED = {"sender": "", "recipient": "", "kind": "", "use_case": ""}
 
 
 class Site:
-    def __init__(self, store: Store, findings: Findings, config: Config) -> None:
+    def __init__(self, store: Store, findings: WatchFindings, config: Config) -> None:
         self.store, self.findings, self.config = store, findings, config
 
     def hears(self, *events: MessageEvent) -> None:
@@ -45,7 +45,7 @@ class Site:
         waiting = self.store.waiting.all()
         self.findings.judgement = judge(CONTENT, waiting, away, {}, 120.0, time.time())
 
-    def search(self, state: str = "", **filters: Any) -> Found:
+    def search(self, state: str = "", **filters: Any) -> SearchResult:
         return search(self.config, CONTENT, Query(**filters), state)
 
     def ids(self, state: str = "", **filters: Any) -> list[str]:
@@ -54,7 +54,7 @@ class Site:
 
 @pytest.fixture
 def site(tmp_path: Path) -> Iterator[Site]:
-    findings = Findings()
+    findings = WatchFindings()
     findings.content, findings.listener = CONTENT, Listener(Mock())
     findings.heard_at = time.monotonic()
     file = tmp_path / "watch"
@@ -142,7 +142,7 @@ def test_the_parking_of_a_message_without_an_id_ends_too(
 def test_every_filter_applies_to_an_id(site: Site, filters: dict[str, Any]) -> None:
     site.hears(event("one", ago(3600)))
     found = site.search(client="one", **filters)
-    assert (found.messages, found.notes) == ([], [Note.FILTERED_OUT(count=1)])
+    assert (found.messages, found.notes) == ([], [SearchNote.FILTERED_OUT(count=1)])
 
 
 def test_an_id_of_any_age_passes_the_filters_that_it_meets(site: Site) -> None:
@@ -186,7 +186,7 @@ def test_a_senders_row_counts_its_own_list_which_has_only_its_kind_of_trouble(si
         "not_listening": ["invalid"],
     }
     calls = [SenderCall(SAMU.id, "", False, reason, 99, 0.0) for reason in lists]
-    counters = [each for each in Counters(site.config).read(calls) if each.reason]
+    counters = [each for each in SharedCounters(site.config).read(calls) if each.reason]
     assert [each.reason for each in counters] == list(lists)
     fields = {"from": "sender", "to": "recipient", "id": "client"}
     for each in counters:
@@ -245,9 +245,9 @@ def test_a_state_applies_before_the_limit(site: Site, state: str, other: str) ->
     "state", ["", "delivered", "failed", "refused", "unreported", "parked", "waiting", "overdue"]
 )
 def test_a_vhost_applies_before_the_limit(site: Site, state: str) -> None:
-    fate = "delivered" if state in ("", "waiting", "overdue") else state
-    site.hears(*history("wanted", fate, ago(99), vhost="w"))
-    site.hears(*(each for n in range(1100) for each in history(f"other{n}", fate, ago(9))))
+    outcome = "delivered" if state in ("", "waiting", "overdue") else state
+    site.hears(*history("wanted", outcome, ago(99), vhost="w"))
+    site.hears(*(each for n in range(1100) for each in history(f"other{n}", outcome, ago(9))))
     site.findings.judgement = Judgement(late=[*range(9999)], awaited=[*range(9999)])
     assert site.ids(state, vhost=["w"]) == ["wanted"]
 
@@ -278,7 +278,7 @@ def test_a_full_list_names_the_time_at_which_the_next_one_goes_on(site: Site) ->
 def test_a_search_that_runs_out_of_time_claims_only_what_it_has_read(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("watch.traces.index.PACK_EVENTS", 1)
+    monkeypatch.setattr("watch.traces.index.CHUNK_EVENTS", 1)
     monkeypatch.setattr("watch.traces.answer_limits.SEARCH_SECONDS", 0)
     site.hears(event("wanted", ago(99), vhost="w"))
     site.hears(event("other", at := ago(9)))

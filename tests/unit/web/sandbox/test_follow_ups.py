@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from tests.unit.validators.support import pack
 from validators.documents import judge
 from web.sandbox import stories
-from web.sandbox.follow_ups import Action, Draft, KnownCase, blank, follow_ups, story
+from web.sandbox.follow_ups import Draft, FollowUpAction, KnownCase, blank, follow_ups, story
 from web.sandbox.messages.known_cases import known_case
-from web.sandbox.messages.rows import Copy, new_message
+from web.sandbox.messages.rows import StoredBody, new_message
 
 OWN, SAMU, FIRE = "fr.health.a", "fr.health.b", "fr.fire.c"
 CASE = "fr.health.a.1"
@@ -31,11 +31,11 @@ def known(
         body = stories.wrap(draft.content, pack(version), sender, recipient, draft.kind)
         assert judge(pack(version), body).faults == ()
         body = pack(version).xml.write_message(body) if is_xml else body
-        stored.append((new_message("own", "", sender, recipient, sender), Copy("own", body)))
+        stored.append((new_message("own", "", sender, recipient, sender), StoredBody("own", body)))
     return known_case(CASE, OWN, partner, stored, {"own": pack(version)})
 
 
-def offered(case: KnownCase) -> dict[Action, Draft]:
+def offered(case: KnownCase) -> dict[FollowUpAction, Draft]:
     return {each.action: each.draft for each in follow_ups(case)}
 
 
@@ -54,8 +54,12 @@ def test_each_step_of_a_cases_life_is_valid_and_has_its_effect(
 ) -> None:
     messages = [told(opening, opener)]
     case = first = known(*messages, version=version, is_xml=is_xml)
-    assert [*offered(case)] == [Action.UPDATE, Action.REQUEST, Action.CANCEL]
-    for action in Action:
+    assert [*offered(case)] == [
+        FollowUpAction.UPDATE,
+        FollowUpAction.REQUEST,
+        FollowUpAction.CANCEL,
+    ]
+    for action in FollowUpAction:
         messages.append((OWN, offered(case)[action]))
         case = known(*messages, version=version, is_xml=is_xml)
 
@@ -66,12 +70,12 @@ def test_each_step_of_a_cases_life_is_valid_and_has_its_effect(
 
 
 def test_a_health_case_is_sent_again_to_update_it_for_a_fire_service() -> None:
-    update = offered(known(told("chest-case"), partner=FIRE))[Action.UPDATE]
+    update = offered(known(told("chest-case"), partner=FIRE))[FollowUpAction.UPDATE]
     assert (update.kind, [*update.content]) == ("Update", ["createCaseHealth"])
 
 
 def test_the_partners_request_cannot_be_cancelled_nor_a_case_without_its_opening() -> None:
-    assert [*offered(known(told("chest-request", SAMU)))] == [Action.REQUEST]
+    assert [*offered(known(told("chest-request", SAMU)))] == [FollowUpAction.REQUEST]
 
 
 def test_empty_messages_and_stories_take_the_ids_that_the_case_has() -> None:

@@ -15,7 +15,7 @@ from tests.stored import STORED, sql
 from tests.stored.events import SAMU, VHOST
 from tests.stored.pages import writer as pages
 from tests.support.recette import PACK, report_of
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.recette import report
 from web.sandbox.recette.store import RunStore
 from web.shared.database import open_database
@@ -54,8 +54,8 @@ def test_the_migration_finds_the_exercises_among_the_stored_bodies(
     file = pages.DATABASE.restore(STORED / "pages" / "fd7d7514", tmp_path)
     with closing(sqlite3.connect(file)) as database, database:
         database.execute("UPDATE body SET content = ?", [(body % status).encode()])
-    with closing(History(file)) as history:
-        message = history.lists.message(VHOST, SAMU, "exercise")
+    with closing(MessageStore(file)) as message_store:
+        message = message_store.lists.message(VHOST, SAMU, "exercise")
     assert message and message.is_exercise is (status == "Exercise")
 
 

@@ -11,12 +11,12 @@ const pairs = (name) =>
 /** The names that share most pairs of letters with the wanted one, for their length. */
 function nearest(wanted, names) {
   const own = pairs(wanted);
-  const likeness = (name) => {
+  const similarity = (name) => {
     const all = pairs(name);
     return [...all].filter((pair) => own.has(pair)).length / (own.size + all.size);
   };
   return names
-    .map((name) => [likeness(name), name])
+    .map((name) => [similarity(name), name])
     .sort(([one], [other]) => other - one)
     .slice(0, MOST)
     .map(([, name]) => name);

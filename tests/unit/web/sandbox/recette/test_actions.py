@@ -26,13 +26,19 @@ from tests.support.recette import (
 from tests.support.seeds import chance
 from web.sandbox import stories
 from web.sandbox.recette import actions, step_content, transitions, view
-from web.sandbox.recette.actions import Action
+from web.sandbox.recette.actions import StepAction
 from web.sandbox.recette.ownership import IDLE_SECONDS
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.values import CASE, changed, leaves
 from web.sandbox.recette.values import case_of as case_id_of
-from web.sandbox.recette.verdicts import LATE_SECONDS, Verdict, is_fixed, is_resumable, verdict_of
+from web.sandbox.recette.verdicts import (
+    LATE_SECONDS,
+    RecetteVerdict,
+    is_fixed,
+    is_resumable,
+    verdict_of,
+)
 from web.sandbox.specs.samples import new_case_number, sample_message
 from web.shared.parties import Party
 from web.shared.requests import ApiError
@@ -66,7 +72,7 @@ class Desk:
     def act(self, run_id, action, step=0, **more):
         run = self.run(run_id)
         more = {"attempt": run.attempts[step].number} | more
-        actions.apply(self.runner, run, Action(action, step, **more), "Marie")
+        actions.apply(self.runner, run, StepAction(action, step, **more), "Marie")
         self._confirm(run)
 
     def _confirm(self, run):
@@ -135,7 +141,7 @@ def test_going_to_an_earlier_step_leaves_the_run_at_its_current_step(desk):
     desk.act(run_id, "go", 2)
     desk.act(run_id, "go", 0)
     desk.send(run_id)
-    assert verdict_of(desk.run(run_id)) is Verdict.RIGHT
+    assert verdict_of(desk.run(run_id)) is RecetteVerdict.RIGHT
 
 
 @pytest.mark.parametrize("action", ["go", "redo", "resend"])
@@ -171,7 +177,7 @@ def test_a_step_that_is_played_again_discards_the_later_steps(desk):
     desk.act(run_id, "redo", 0)
     desk.send(run_id)
     run = desk.run(run_id)
-    assert verdict_of(run) is Verdict.INCOMPLETE
+    assert verdict_of(run) is RecetteVerdict.INCOMPLETE
     assert [(each.number, bool(each.ended_at)) for each in run.attempts] == [(2, True), (2, False)]
 
 
@@ -179,7 +185,7 @@ def test_a_resent_message_discards_only_a_step_that_answers_it(desk):
     desk.play_through(plain := desk.start(2))
     desk.act(plain, "resend", 0)
     desk.acknowledge(plain, 0)
-    assert verdict_of(desk.run(plain)) is Verdict.RIGHT
+    assert verdict_of(desk.run(plain)) is RecetteVerdict.RIGHT
 
     receive = CASES[2].steps[0]
     content = {"reference": {"distributionID": "x", "step": "CONSULTE"}}
@@ -188,7 +194,7 @@ def test_a_resent_message_discards_only_a_step_that_answers_it(desk):
     desk.act(answered, "rest")
     desk.act(answered, "go", 1)
     desk.publish(step_content.write(desk.run(answered), 1)[0])
-    assert verdict_of(desk.run(answered)) is Verdict.RIGHT
+    assert verdict_of(desk.run(answered)) is RecetteVerdict.RIGHT
     desk.act(answered, "resend", 0)
     assert (desk.run(answered).at, desk.run(answered).attempts[1].ended_at) == (0, 0)
 
@@ -213,7 +219,7 @@ def test_an_unfinished_run_is_given_up_only_if_the_tester_names_it(desk):
 def test_a_finished_run_is_closed_by_the_next_run_of_its_case(desk):
     desk.play_through(first := desk.start(1))
     assert desk.start(1) != first
-    assert desk.run(first).is_closed and verdict_of(desk.run(first)) is Verdict.RIGHT
+    assert desk.run(first).is_closed and verdict_of(desk.run(first)) is RecetteVerdict.RIGHT
 
 
 def test_a_message_goes_to_the_run_that_owns_its_case_and_not_to_one_that_wants_its_model(desk):
@@ -221,7 +227,7 @@ def test_a_message_goes_to_the_run_that_owns_its_case_and_not_to_one_that_wants_
     desk.send(played)
     before = desk.run(paused)
     desk.send_unasked(played, "chest-case")
-    assert desk.run(paused) == before and verdict_of(desk.run(played)) is Verdict.WRONG
+    assert desk.run(paused) == before and verdict_of(desk.run(played)) is RecetteVerdict.WRONG
 
 
 def test_a_paused_run_takes_only_messages_of_its_own_case(desk):
@@ -233,7 +239,7 @@ def test_a_paused_run_takes_only_messages_of_its_own_case(desk):
     desk.send(fresh)
     desk.send(begun)
     assert desk.run(fresh) == before and desk.runner.is_paused(before)
-    assert verdict_of(desk.run(begun)) is Verdict.RIGHT
+    assert verdict_of(desk.run(begun)) is RecetteVerdict.RIGHT
 
 
 def test_the_case_of_a_finished_run_is_no_step_of_another_test_case_which_says_why(desk):
@@ -242,7 +248,7 @@ def test_the_case_of_a_finished_run_is_no_step_of_another_test_case_which_says_w
     desk.send_unasked(finished, "chest-case")
     attempt = desk.run(waiting).attempts[0]
     assert not attempt.ended_at and "belongs to the test case" in attempt.remarks[0].text[1]
-    assert verdict_of(desk.run(finished)) is Verdict.RIGHT
+    assert verdict_of(desk.run(finished)) is RecetteVerdict.RIGHT
 
 
 @pytest.mark.parametrize(("number", "is_attended"), [(1, True), (0, False)])
@@ -255,7 +261,8 @@ def test_a_replay_or_a_script_may_open_the_case_of_a_finished_run_again(desk, nu
 
 
 @pytest.mark.parametrize(
-    ("seconds", "verdict"), [(LATE_SECONDS / 2, Verdict.WRONG), (LATE_SECONDS, Verdict.RIGHT)]
+    ("seconds", "verdict"),
+    [(LATE_SECONDS / 2, RecetteVerdict.WRONG), (LATE_SECONDS, RecetteVerdict.RIGHT)],
 )
 @pytest.mark.parametrize("is_replayed", [False, True])
 def test_a_refusal_counts_for_ten_minutes_after_the_last_step(desk, seconds, verdict, is_replayed):
@@ -443,7 +450,7 @@ def test_a_run_is_right_exactly_if_the_last_attempt_of_each_step_is_right_and_of
     notes.attempts = dict.fromkeys(range(len(notes.steps)), (True, desk.run(run_id).ids[CASE]))
     for _ in range(scale(250, 2500)):
         for run_id, notes in runs.values():
-            assert (verdict_of(desk.run(run_id)) is Verdict.RIGHT) == notes.is_right
+            assert (verdict_of(desk.run(run_id)) is RecetteVerdict.RIGHT) == notes.is_right
             assert is_fixed(desk.run(run_id), time.time()) == notes.is_fixed
         number = random.choice(list(runs))
         run_id, notes = runs[number]

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from web.sandbox.recette.comparison import Comparison
-from web.sandbox.recette.values import Kind
+from web.sandbox.recette.values import ValueOutcome
 
 AT, LATER = "2026-01-12T15:00:00+01:00", "2026-03-01T09:30:00+00:00"
 
@@ -17,7 +17,9 @@ def differences(
         {"x": due}, {"x": received}
     )
     return [
-        (value.path, value.due, value.received) for value in values if value.kind is Kind.DIFFERENT
+        (value.path, value.due, value.received)
+        for value in values
+        if value.kind is ValueOutcome.DIFFERENT
     ]
 
 

@@ -21,7 +21,7 @@ from tests.support.recette import (
 from web.sandbox.recette import arrivals, cuts, step_content, transitions, values, view
 from web.sandbox.recette.book import read_book
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.verdicts import Verdict, verdict_of
+from web.sandbox.recette.verdicts import RecetteVerdict, verdict_of
 
 IDS = [f"robot_{number}" for number in range(cuts.CASES)]
 
@@ -41,7 +41,7 @@ def sent_across_a_cut() -> Run:
 
 
 def fault_of(run: Run) -> str:
-    assert verdict_of(run) is Verdict.WRONG
+    assert verdict_of(run) is RecetteVerdict.WRONG
     return run.attempts[0].values[0].why[1]
 
 
@@ -56,9 +56,9 @@ def test_the_step_passes_with_the_last_acknowledgement_and_duplicates_count_once
     run = sent_across_a_cut()
     for each in (*IDS[1:], *IDS[1:]):
         acknowledge(run, each)
-    assert verdict_of(run) is Verdict.INCOMPLETE
+    assert verdict_of(run) is RecetteVerdict.INCOMPLETE
     acknowledge(run, IDS[0])
-    assert verdict_of(run) is Verdict.UNSEEN
+    assert verdict_of(run) is RecetteVerdict.UNSEEN
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_one_acknowledgement_by_the_page_leaves_the_step_incomplete() -> None:
     arrivals.take(run, summary(json.dumps(envelope).encode()), envelope, PACK, NOW, "page")
     for each in IDS[1:]:
         acknowledge(run, each)
-    assert run.attempts[0].ended_at and verdict_of(run) is Verdict.INCOMPLETE
+    assert run.attempts[0].ended_at and verdict_of(run) is RecetteVerdict.INCOMPLETE
 
 
 @pytest.mark.parametrize("side", ["send", "receive"])
@@ -110,7 +110,7 @@ def test_a_message_counts_only_after_the_cut_and_the_time_limit_begins_there() -
     cuts.note_cut(run.attempts[0], 1, NOW + 100)
     assert not transitions.expire(run, NOW + 159, 0)
     assert take(run, "in-time", step_content.write(run, 0)[0]) == 0
-    assert verdict_of(run) is Verdict.UNSEEN
+    assert verdict_of(run) is RecetteVerdict.UNSEEN
 
 
 @pytest.mark.parametrize(

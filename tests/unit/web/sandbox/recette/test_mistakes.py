@@ -39,7 +39,7 @@ from tests.support.recette import (
     without_cut,
 )
 from web.sandbox.recette import step_content
-from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
+from web.sandbox.recette.book import OWN_BOOK, RecetteCase, RecetteStep, find_files, read_book
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.values import (
     MAY_LIE_AHEAD,
@@ -53,7 +53,7 @@ from web.sandbox.recette.values import (
     path_of,
     select,
 )
-from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step
+from web.sandbox.recette.verdicts import RecetteVerdict, verdict_of, verdict_of_step
 
 PUBLISHED: Final = os.environ.get("HUBEX_PUBLISHED_BOOK", "")
 BOOKS: Final = (
@@ -72,19 +72,19 @@ STEP_SECONDS: Final = 90
 """How long the tester takes for each step."""
 
 Content = dict[str, Any]
-Mistake = Callable[[Step, Content, set[str]], Iterator[Content]]
+Mistake = Callable[[RecetteStep, Content, set[str]], Iterator[Content]]
 """A function that yields wrong variants of a correct message, given the ids of earlier steps."""
 
 
 @cache
-def cases_of(name: str) -> list[Case]:
+def cases_of(name: str) -> list[RecetteCase]:
     file = Path(PUBLISHED) if name == "published" else OWN_BOOK
     book, findings = read_book(
         name, file.read_bytes(), find_files(file.read_bytes(), file.parent), [PACK]
     )
     assert book is not None, findings
 
-    def ignoring(step: Step) -> Step:
+    def ignoring(step: RecetteStep) -> RecetteStep:
         return replace(step, ignored=(*(step.ignored or ()), *map(path_of, ids_in(step.content))))
 
     return [
@@ -116,7 +116,7 @@ def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
     return found
 
 
-def written(step: Step, at: int, own: dict[str, str]) -> Content:
+def written(step: RecetteStep, at: int, own: dict[str, str]) -> Content:
     news: dict[FieldPath, str] = (
         {step_content.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
     )
@@ -206,7 +206,9 @@ def played(
 
 def failed_steps(run: Run) -> list[int]:
     begun = ((at, attempt) for at, attempt in enumerate(run.attempts) if attempt.began_at)
-    return [at for at, attempt in begun if verdict_of_step(attempt, False) is not Verdict.RIGHT]
+    return [
+        at for at, attempt in begun if verdict_of_step(attempt, False) is not RecetteVerdict.RIGHT
+    ]
 
 
 def without(content: Content, place: FieldPath) -> Content:
@@ -216,7 +218,7 @@ def without(content: Content, place: FieldPath) -> Content:
     return without(copy, place[:-1]) if parent == [] else dict(copy)  # XML has no empty list
 
 
-def swap_two_ids(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
+def swap_two_ids(step: RecetteStep, content: Content, known: set[str]) -> Iterator[Content]:
     ids = ids_in(content)
     for one, other in combinations(ids, 2):
         # Two ids that are both new, and named once, are as good either way round.
@@ -233,7 +235,7 @@ def swap_two_ids(step: Step, content: Content, known: set[str]) -> Iterator[Cont
         yield from (changed(content, {place: other}) for other in others)
 
 
-def change_a_value(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
+def change_a_value(step: RecetteStep, content: Content, known: set[str]) -> Iterator[Content]:
     ignored = select(step.ignored, content)
     for place, value in leaves(content):
         is_free = is_within(place, ignored) or moment_of(place, value) or family_of(place)
@@ -247,13 +249,13 @@ def change_a_value(step: Step, content: Content, known: set[str]) -> Iterator[Co
             yield changed(content, {place: other})
 
 
-def answer_no_request(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
+def answer_no_request(step: RecetteStep, content: Content, known: set[str]) -> Iterator[Content]:
     for place, value in ids_in(content).items():
         if place[-1] == "requestId" and value in known:
             yield from (changed(content, {place: f"{ROBOT}.request.none"}), without(content, place))
 
 
-def drop_an_element(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
+def drop_an_element(step: RecetteStep, content: Content, known: set[str]) -> Iterator[Content]:
     ignored = select(step.ignored, content) | select(step.optional, content)
     needed = [
         place
@@ -431,7 +433,7 @@ def test_an_injected_surplus_message_fails_its_acceptance_run(
         ]
         run = played(book, number, set(), {}, data.draw(st.sampled_from(moments)))
         assert take(run, "surplus", surplus) is None
-        assert len(failed_steps(run)) == 1 and verdict_of(run) is Verdict.WRONG
+        assert len(failed_steps(run)) == 1 and verdict_of(run) is RecetteVerdict.WRONG
 
     is_found()
 

@@ -24,12 +24,17 @@ from tests.support.recette import (
     without_cut,
 )
 from web.sandbox.recette import report, step_content, transitions, view
-from web.sandbox.recette.book import Case, own_book
+from web.sandbox.recette.book import RecetteCase, own_book
 from web.sandbox.recette.play import mutate
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.values import Kind, Mark, latest_moment
+from web.sandbox.recette.values import Mark, ValueOutcome, latest_moment
 from web.sandbox.recette.values import case_of as case_id_of
-from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step, verdict_of_value
+from web.sandbox.recette.verdicts import (
+    RecetteVerdict,
+    verdict_of,
+    verdict_of_step,
+    verdict_of_value,
+)
 
 BOOK = own_book(PACK)
 assert BOOK is not None
@@ -40,14 +45,14 @@ def wrong_paths(run: Run) -> dict[int, list[str]]:
         at: [
             value.path
             for value in attempt.values
-            if verdict_of_value(value, False) is Verdict.WRONG
+            if verdict_of_value(value, False) is RecetteVerdict.WRONG
         ]
         for at, attempt in enumerate(run.attempts)
-        if verdict_of_step(attempt, False) is not Verdict.RIGHT
+        if verdict_of_step(attempt, False) is not RecetteVerdict.RIGHT
     }
 
 
-def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
+def play(case: RecetteCase, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
     """Play the vendor's side. Return the run, and the path that was made wrong."""
     run, path = new_run(case), ""
     for at, step in enumerate(case.steps):
@@ -70,9 +75,9 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
 
 @pytest.mark.parametrize("case", [*map(without_cut, BOOK.cases)], ids=lambda case: case.label)
 def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(
-    case: Case,
+    case: RecetteCase,
 ) -> None:
-    assert verdict_of(play(case)[0]) is Verdict.UNSEEN
+    assert verdict_of(play(case)[0]) is RecetteVerdict.UNSEEN
     for at, step in enumerate(case.steps):
         for seed in range(2 if step.type == "send" else not step.is_answer):
             run, path = play(case, at, seed)
@@ -151,7 +156,7 @@ def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
         False,
     ]
     assert run.attempts[0].values[0].why[1] == "No acknowledgement within 60 s."
-    assert verdict_of(run) is Verdict.WRONG and not run.attempts[1].ended_at
+    assert verdict_of(run) is RecetteVerdict.WRONG and not run.attempts[1].ended_at
 
 
 @pytest.mark.parametrize(
@@ -230,16 +235,16 @@ def test_an_acceptance_run_accepts_a_later_steps_message_unless_the_robot_must_s
 @pytest.mark.parametrize(
     ("is_attended", "mark", "comment", "verdict", "failures", "errors"),
     [
-        (False, Mark.NONE, "", Verdict.UNSEEN, 0, 0),
-        (True, Mark.NONE, "", Verdict.INCOMPLETE, 0, 1),
-        (True, Mark.RIGHT, "", Verdict.RIGHT, 0, 0),
-        (True, Mark.CLOSE, " ", Verdict.INCOMPLETE, 0, 1),
-        (True, Mark.CLOSE, "sans <b>accent\x01\uffff", Verdict.CLOSE, 0, 0),
-        (True, Mark.WRONG, "sans <b>accent\x01\uffff", Verdict.WRONG, 1, 0),
+        (False, Mark.NONE, "", RecetteVerdict.UNSEEN, 0, 0),
+        (True, Mark.NONE, "", RecetteVerdict.INCOMPLETE, 0, 1),
+        (True, Mark.RIGHT, "", RecetteVerdict.RIGHT, 0, 0),
+        (True, Mark.CLOSE, " ", RecetteVerdict.INCOMPLETE, 0, 1),
+        (True, Mark.CLOSE, "sans <b>accent\x01\uffff", RecetteVerdict.CLOSE, 0, 0),
+        (True, Mark.WRONG, "sans <b>accent\x01\uffff", RecetteVerdict.WRONG, 1, 0),
     ],
 )
 def test_html_json_and_junit_acceptance_reports_give_the_same_result(
-    is_attended: bool, mark: Mark, comment: str, verdict: Verdict, failures: int, errors: int
+    is_attended: bool, mark: Mark, comment: str, verdict: RecetteVerdict, failures: int, errors: int
 ) -> None:
     run = new_run(case_of(("receive", "chest-case")), is_attended=is_attended)
     send(run, 0)
@@ -268,14 +273,14 @@ def test_a_tester_can_accept_a_differing_value_only_by_giving_a_reason() -> None
     run, content = new_run(case, is_attended=True), deepcopy(case.steps[0].content)
     content["resourcesResponse"]["response"]["freetext"] = "autre"
     take(run, "e", content)
-    (value,) = (value for value in run.attempts[0].values if value.kind is Kind.DIFFERENT)
+    (value,) = (value for value in run.attempts[0].values if value.kind is ValueOutcome.DIFFERENT)
     value.mark = Mark.CLOSE
-    assert verdict_of(run) is Verdict.WRONG
+    assert verdict_of(run) is RecetteVerdict.WRONG
     value.comment = "texte libre de l'opérateur"
-    assert verdict_of(run) is Verdict.CLOSE
+    assert verdict_of(run) is RecetteVerdict.CLOSE
 
 
-def own_case(label: str) -> Case:
+def own_case(label: str) -> RecetteCase:
     assert BOOK is not None
     return next(case for case in BOOK.cases if case.label.startswith(label))
 
@@ -368,4 +373,4 @@ def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_ru
     take(
         run, "e", {"createCaseHealth": step_content.write(run, 0)[0]["createCaseHealth"] | surplus}
     )
-    assert verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000
+    assert verdict_of(run) is RecetteVerdict.WRONG and len(msgspec.json.encode(run)) < 30_000

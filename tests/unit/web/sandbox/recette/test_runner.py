@@ -36,8 +36,8 @@ from web.sandbox.recette import runner as running
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, RunStore
-from web.sandbox.recette.values import Kind
-from web.sandbox.recette.verdicts import LATE_SECONDS, Verdict, verdict_of
+from web.sandbox.recette.values import ValueOutcome
+from web.sandbox.recette.verdicts import LATE_SECONDS, RecetteVerdict, verdict_of
 from web.sandbox.robot.partner import Claim
 from web.shared.parties import Party
 
@@ -113,7 +113,7 @@ def test_an_open_acceptance_run_notes_an_unrelated_message_and_leaves_the_answer
     played = Played(store, side, is_attended=True)
     assert played.send("unrelated", stories.content(story, EDITOR)) is Claim.NONE
     assert [each.distribution_id for each in played.run.attempts[0].remarks] == ["unrelated"]
-    assert verdict_of(played.run) is Verdict.INCOMPLETE
+    assert verdict_of(played.run) is RecetteVerdict.INCOMPLETE
 
 
 def test_an_open_acceptance_run_claims_and_fails_a_wrong_message_for_its_step(
@@ -124,7 +124,7 @@ def test_an_open_acceptance_run_claims_and_fails_a_wrong_message_for_its_step(
     content["createCaseHealth"]["location"]["city"]["name"] = "Ailleurs"
     assert played.send("wrong", content) is Claim.ACKNOWLEDGE
     values = played.run.attempts[0].values
-    assert "Ailleurs" in [each.received for each in values if each.kind is Kind.DIFFERENT]
+    assert "Ailleurs" in [each.received for each in values if each.kind is ValueOutcome.DIFFERENT]
 
 
 def test_an_unclaimed_message_counts_as_surplus_once_the_acceptance_run_learns_its_case(
@@ -134,7 +134,7 @@ def test_an_unclaimed_message_counts_as_surplus_once_the_acceptance_run_learns_i
     assert played.send_status("early", f"{EDITOR}.1") is Claim.NONE
     played.send("case", stories.content("chest-case", EDITOR, f"{EDITOR}.1"))
     values = played.run.attempts[0].values
-    assert [each.received for each in values if each.kind is Kind.SURPLUS] == ["early"]
+    assert [each.received for each in values if each.kind is ValueOutcome.SURPLUS] == ["early"]
 
 
 def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(
@@ -142,9 +142,9 @@ def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_accept
 ) -> None:
     played.answer("RECU")
     assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
-    assert played.run.is_closed and verdict_of(played.run) is Verdict.UNSEEN
+    assert played.run.is_closed and verdict_of(played.run) is RecetteVerdict.UNSEEN
     played.answer("ERREUR")
-    assert verdict_of(played.run) is Verdict.WRONG
+    assert verdict_of(played.run) is RecetteVerdict.WRONG
 
 
 def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_acceptance_run(
@@ -152,9 +152,9 @@ def test_a_surplus_message_about_the_same_emergency_case_fails_a_finished_accept
 ) -> None:
     played.answer("RECU")
     assert played.send_status("elsewhere", f"{EDITOR}.other") is Claim.NONE
-    assert verdict_of(played.run) is Verdict.UNSEEN
+    assert verdict_of(played.run) is RecetteVerdict.UNSEEN
     assert played.send_status("surplus", played.run.ids["case"]) is Claim.ACKNOWLEDGE
-    assert verdict_of(played.run) is Verdict.WRONG
+    assert verdict_of(played.run) is RecetteVerdict.WRONG
 
 
 def test_no_message_changes_an_unattended_run_ten_minutes_after_its_end(
@@ -173,7 +173,7 @@ def test_an_internal_error_ends_the_acceptance_run_as_incomplete_without_leaking
 ) -> None:
     monkeypatch.setattr(arrivals, "take", lambda *_: {}["Dupont"])
     played.answer("RECU")
-    assert played.run.is_closed and verdict_of(played.run) is Verdict.INCOMPLETE
+    assert played.run.is_closed and verdict_of(played.run) is RecetteVerdict.INCOMPLETE
     logged = capfd.readouterr().err
     assert "KeyError" in logged and "Dupont" not in logged + str(played.run.attempts[0].remarks)
 
@@ -203,7 +203,7 @@ def test_the_report_names_an_outage_during_which_a_step_waited_for_its_acknowled
     played.answer("RECU")
     page = report.as_html(report_of(played.run, lang="en"), "en")
     assert page.count("The hub had an outage during this step.") == bool(outage)
-    assert verdict_of(played.run) is Verdict.UNSEEN
+    assert verdict_of(played.run) is RecetteVerdict.UNSEEN
 
 
 def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs_only_once(
@@ -228,7 +228,7 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
         watched = Mock(wraps=store)
         asyncio.run(until_a_change(Runner(watched, around, around, around)))
         verdicts = {run.id: verdict_of(run) for run in store.open_runs(EDITOR)}
-        assert verdicts == {"a": Verdict.WRONG, "b": Verdict.INCOMPLETE}
+        assert verdicts == {"a": RecetteVerdict.WRONG, "b": RecetteVerdict.INCOMPLETE}
     assert (
         not watched.open_since.called
         and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1

@@ -21,10 +21,15 @@ from tests.support.recette import (
     take_whole,
 )
 from web.sandbox.recette import report
-from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
+from web.sandbox.recette.book import OWN_BOOK, RecetteCase, RecetteStep, find_files, read_book
 from web.sandbox.recette.run import Run
-from web.sandbox.recette.values import Kind, Mark
-from web.sandbox.recette.verdicts import Verdict, verdict_of, verdict_of_step, verdict_of_value
+from web.sandbox.recette.values import Mark, ValueOutcome
+from web.sandbox.recette.verdicts import (
+    RecetteVerdict,
+    verdict_of,
+    verdict_of_step,
+    verdict_of_value,
+)
 
 Content = dict[str, Any]
 BOOK = "fr.health.samu001"
@@ -79,10 +84,12 @@ REQUEST = {
 
 def run_of(*steps: tuple[Any, Content], is_attended: bool = False) -> Run:
     made = (
-        Step(f"{number:02d}", side, "f", model=USE_CASES[next(iter(content))], content=content)
+        RecetteStep(
+            f"{number:02d}", side, "f", model=USE_CASES[next(iter(content))], content=content
+        )
         for number, (side, content) in enumerate(steps, 1)
     )
-    return new_run(Case("15-15", "Essai", "", tuple(made)), is_attended=is_attended)
+    return new_run(RecetteCase("15-15", "Essai", "", tuple(made)), is_attended=is_attended)
 
 
 def wrong_paths(run: Run) -> list[tuple[int, str]]:
@@ -90,7 +97,7 @@ def wrong_paths(run: Run) -> list[tuple[int, str]]:
         (number, value.path)
         for number, attempt in enumerate(run.attempts)
         for value in attempt.values
-        if verdict_of_value(value, run.is_attended) is Verdict.WRONG
+        if verdict_of_value(value, run.is_attended) is RecetteVerdict.WRONG
     ]
 
 
@@ -112,10 +119,10 @@ def answered(seconds: float = 0, *, is_attended: bool = False) -> tuple[Run, Con
 
 def test_refusing_a_request_after_accepting_it_fails_the_acceptance_step() -> None:
     run, request = answered()
-    assert verdict_of(run) is Verdict.UNSEEN
+    assert verdict_of(run) is RecetteVerdict.UNSEEN
     for _copy in range(2):
         take(run, "refused", response(request, "REFUSEE"))
-    assert wrong_paths(run) == [(1, "+1")] and verdict_of(run) is Verdict.WRONG
+    assert wrong_paths(run) == [(1, "+1")] and verdict_of(run) is RecetteVerdict.WRONG
     summary = report_of(run)
     assert "aucune étape ne demande" in report.as_html(summary, "fr")
     assert "aucune étape ne demande" in report.as_junit(summary).decode()
@@ -125,9 +132,9 @@ def test_a_tester_can_accept_a_surplus_message_with_a_reason() -> None:
     run, request = answered(is_attended=True)
     run.attempts[-1].ended_at = 0.0  # after the last step, the message would not count
     take(run, "again", response(request, "ACCEPTEE"))
-    (surplus,) = (value for value in run.attempts[1].values if value.kind is Kind.SURPLUS)
+    (surplus,) = (value for value in run.attempts[1].values if value.kind is ValueOutcome.SURPLUS)
     surplus.mark, surplus.comment = Mark.CLOSE, "double clic"
-    assert verdict_of_step(run.attempts[1], True) is Verdict.CLOSE
+    assert verdict_of_step(run.attempts[1], True) is RecetteVerdict.CLOSE
 
 
 def test_an_acceptance_run_counts_a_message_sent_before_the_case_was_created_as_surplus() -> None:
@@ -135,9 +142,9 @@ def test_an_acceptance_run_counts_a_message_sent_before_the_case_was_created_as_
     take(run, "elsewhere", status("fr.health.other", "DEPART", 0))
     take(run, "early", status(EDITOR, "DEPART", 0))
     take(run, "opening", opening(EDITOR))
-    assert [value.received for value in run.attempts[0].values if value.kind is Kind.SURPLUS] == [
-        "early"
-    ]
+    assert [
+        value.received for value in run.attempts[0].values if value.kind is ValueOutcome.SURPLUS
+    ] == ["early"]
 
 
 @pytest.mark.parametrize(
@@ -324,7 +331,7 @@ def test_the_shipped_book_fails_a_patients_name_or_age_only_if_it_contradicts_th
     )
     assert book is not None
     step = book.cases[0].steps[0]
-    run = new_run(Case("15-15", "Test", "", (step,)))
+    run = new_run(RecetteCase("15-15", "Test", "", (step,)))
     content = deepcopy(step.content)
     case = content["createCaseHealth"]
     case["owner"] = EDITOR

@@ -15,7 +15,7 @@ from tests.support.robot import FLOODS, OTHER, ROBOT, answers_to, received
 from tests.support.sandbox_events import line
 from tests.unit.validators.support import pack
 from web.sandbox import stories
-from web.sandbox.messages.history import History
+from web.sandbox.messages.store import MessageStore
 from web.sandbox.robot.partner import Behaviour, Robots
 
 CASE = f"{OTHER}.EX1"
@@ -167,10 +167,14 @@ def test_a_cancellation_holds_against_a_duplicate_and_against_the_message_that_i
 def test_the_end_of_a_case_outlasts_a_restart(
     kinds: tuple[str, ...], expected: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with closing(History(tmp_path / "history")) as history:
-        answers_to([message("chest-case", kind) for kind in kinds], monkeypatch, history=history)
+    with closing(MessageStore(tmp_path / "history")) as message_store:
+        answers_to(
+            [message("chest-case", kind) for kind in kinds],
+            monkeypatch,
+            message_store=message_store,
+        )
         after = [message("chest-case", "Update"), request_with()]
-        assert told(answers_to(after, monkeypatch, history=history)) == expected
+        assert told(answers_to(after, monkeypatch, message_store=message_store)) == expected
 
 
 def test_a_cancellation_that_the_robot_has_refused_leaves_the_case_open(
@@ -194,13 +198,13 @@ def test_a_refused_cancellation_is_not_obeyed_after_a_restart(
     cancel = message("chest-case", "Cancel")
     identifier = cancel.read.distribution_id
     refusal: dict[str, Any] = {"kind": "Ack", "references": identifier, "ack_refused": True}
-    with closing(History(tmp_path / "history")) as history:
-        answers_to([message("chest-case"), cancel], monkeypatch, history=history)
-        history.take(
+    with closing(MessageStore(tmp_path / "history")) as message_store:
+        answers_to([message("chest-case"), cancel], monkeypatch, message_store=message_store)
+        message_store.take(
             [
                 line(identifier, "forwarded", OTHER, sender=OTHER, recipient=ROBOT.id),
                 line("no", "forwarded", ROBOT.id, 2.0, sender=ROBOT.id, recipient=OTHER, **refusal),
             ]
         )
-        sent = answers_to([request_with()], monkeypatch, history=history)
+        sent = answers_to([request_with()], monkeypatch, message_store=message_store)
     assert told(sent) == ["ACCEPTEE", *VEHICLES]

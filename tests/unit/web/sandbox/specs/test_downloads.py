@@ -18,7 +18,7 @@ from tests.support.specs import VHOSTS
 from tests.unit.validators.support import PACK_FOLDER, REFERENCE, needs_reference, pack
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.error_codes import ERROR_CODES
-from web.sandbox.specs.site import Site
+from web.sandbox.specs.site import SpecsSite
 from web.sandbox.specs.xsd import files
 
 pytestmark = pytest.mark.ci
@@ -61,7 +61,7 @@ def test_the_downloadable_json_and_xml_schemas_accept_the_same_samples(
     config: Config, name: str
 ) -> None:
     """The test uses the files exactly as a vendor downloads them."""
-    site, refused = Site(config, VHOSTS), 0
+    site, refused = SpecsSite(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
         file = f"data/{name}/{case.model}"
         by_schema = jsonschema_rs.Draft7Validator(
@@ -80,7 +80,7 @@ def test_the_downloadable_json_and_xml_schemas_accept_the_same_samples(
 
 def test_downloadable_csv_files_have_a_byte_order_mark_and_semicolons(config: Config) -> None:
     """A French spreadsheet needs both to open the file correctly."""
-    site = Site(config, VHOSTS)
+    site = SpecsSite(config, VHOSTS)
     assert site.read("data/v3/RC-EDA.csv").decode().startswith("\ufeffchamp;libellé;")
     assert "\r\nHubSante.lieu;L01.00.00;Domicile\r\n" in site.read("data/v3/codes.csv").decode()
 

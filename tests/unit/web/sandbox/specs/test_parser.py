@@ -17,7 +17,7 @@ from tests.support.specs import VHOSTS
 from tests.unit.validators.published_form import published, written, xsds
 from tests.unit.validators.support import PACK_FOLDER, PACKS
 from web.sandbox.specs.asyncapi import document
-from web.sandbox.specs.site import Site
+from web.sandbox.specs.site import SpecsSite
 
 pytestmark = pytest.mark.long
 
@@ -65,7 +65,7 @@ def test_the_official_asyncapi_parser_accepts_every_generated_document(
     documents.append(tmp_path / "client.json")
     client = Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML)
     documents[-1].write_bytes(orjson.dumps(document(Models(PACK_FOLDER), config, VHOSTS, client)))
-    site = Site(config, VHOSTS)  # the pages have it too
+    site = SpecsSite(config, VHOSTS)  # the pages have it too
     assert b'"ARRIVE"' in site.read("data/next/codes.json") and b"ARRIVE" in site.read(
         "data/v3-next.json"
     )

@@ -1,7 +1,7 @@
-"""Puts the events of a pack on shelves, so that some can be deleted before others. No I/O.
+"""Partitions the events of a chunk, so that some can be deleted before others. No I/O.
 
-A client that takes a noticeable share of a pack's bytes has a shelf of its own in that pack. The
-others share the common one. Positions lie apart from the rest, because they go after a day.
+A client that takes a noticeable share of a chunk's bytes has a partition of its own in that chunk.
+The others share the common one. Positions lie apart from the rest, because they go after a day.
 """
 
 from collections import Counter, defaultdict
@@ -14,28 +14,28 @@ from router.observe.events import MessageEvent
 
 BLOCK_EVENTS: Final = 64
 BUSY_SHARE: Final = 1 / 32
-"""The share of a pack's bytes from which a client has a shelf of its own."""
+"""The share of a chunk's bytes from which a client has a partition of its own."""
 LEAST_EVENT_BYTES: Final = 150
 """About the stored size of an event with short ids."""
 REPEATED_BYTES: Final = 550
 """About so much of each line is like the other lines, and is compressed to next to nothing."""
 COMMON: Final = ""
 POSITIONS: Final = "(positions)"
-"""The shelf of the positions. That of a busy client has the client's id after this word."""
+"""The partition of the positions. That of a busy client has the client's id after this word."""
 POSITION_USE_CASES: Final = frozenset(
     use_case for use_case, traffic in TRAFFIC_OF_USE_CASE.items() if traffic is Traffic.POSITION
 )
 
 
-def owner_of(shelf: str) -> str:
-    """Return the client that a shelf belongs to, or `COMMON`."""
-    return shelf.removeprefix(POSITIONS)
+def owner_of(partition: str) -> str:
+    """Return the client that a partition belongs to, or `COMMON`."""
+    return partition.removeprefix(POSITIONS)
 
 
 def blocks_of(
     events: Sequence[MessageEvent], lines: Sequence[bytes]
 ) -> Iterator[tuple[str, list[int]]]:
-    """Yield the shelf of each block, and the places of its events among `events`.
+    """Yield the partition of each block, and the places of its events among `events`.
 
     A sender's messages and the answers to them lie together, because they are read together.
     """
@@ -45,15 +45,17 @@ def blocks_of(
     for causer, size in zip(causers, sizes, strict=True):
         caused[causer] += size
     least = max(BLOCK_EVENTS * LEAST_EVENT_BYTES, BUSY_SHARE * sum(sizes))
-    shelves = defaultdict[str, list[int]](list)
+    partitions = defaultdict[str, list[int]](list)
     for place, (event, causer) in enumerate(zip(events, causers, strict=True)):
         owner = causer if caused[causer] >= least else COMMON
-        shelves[POSITIONS + owner if event.use_case in POSITION_USE_CASES else owner].append(place)
+        partitions[POSITIONS + owner if event.use_case in POSITION_USE_CASES else owner].append(
+            place
+        )
     askers = [each.recipient if each.references else each.sender for each in events]
-    for shelf, places in shelves.items():
+    for partition, places in partitions.items():
         places.sort(key=askers.__getitem__)
         for start in range(0, len(places), BLOCK_EVENTS):
-            yield shelf, places[start : start + BLOCK_EVENTS]
+            yield partition, places[start : start + BLOCK_EVENTS]
 
 
 def _causers(events: Sequence[MessageEvent], sizes: Sequence[int]) -> list[str]:

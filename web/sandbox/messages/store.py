@@ -47,8 +47,8 @@ A field that came from the body is kept if the events lack it, as they may for a
 """
 
 
-class History:
-    """The message history of one `hubex ihm`.
+class MessageStore:
+    """The stored messages of one `hubex ihm`.
 
     This class writes. Pages read rows through `lists`, and bodies through `copies`.
 

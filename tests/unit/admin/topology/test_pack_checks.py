@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from admin.topology.packs import TRIAL_FORMAT, check_packs, new_trials, old_router_faults
+from admin.topology.pack_checks import TRIAL_FORMAT, check_packs, new_trials, old_router_faults
 from router.core.directory.version import Content
 from router.core.directory.vhosts import HEALTH, Vhost
 from router.directory.release import RouterRelease, own_release
-from router.settings.packs import Packs, pack_digest
+from router.settings.pack_cache import PackCache, pack_digest
 from tests.support.perimeter import with_new_model
 
 
@@ -18,7 +18,7 @@ def directory(trial_pack: str = "", pack: str = "v3") -> Content:
 
 def test_a_trial_pack_has_its_digest_stored_and_adds_no_model_to_the_hub(tmp_path: Path) -> None:
     with_new_model(tmp_path, [])
-    packs = check_packs(Packs(tmp_path), directory("next"), directory(), {})
+    packs = check_packs(PackCache(tmp_path), directory("next"), directory(), {})
     assert packs.digests["next"] == pack_digest(tmp_path / "next")
     assert (list(packs.manifests), packs.faults, packs.warnings) == (["v3"], (), ())
 
@@ -35,7 +35,7 @@ def test_a_trial_pack_has_its_digest_stored_and_adds_no_model_to_the_hub(tmp_pat
 def test_a_new_trial_is_refused_if_its_pack_is_missing_or_of_another_generation(
     tmp_path: Path, stored: Content, wanted: Content, fault: str
 ) -> None:
-    (found,) = check_packs(Packs(tmp_path), wanted, stored, {}).faults
+    (found,) = check_packs(PackCache(tmp_path), wanted, stored, {}).faults
     assert str(found).startswith(f"vhost v: its trial_pack {fault}")
 
 
@@ -43,7 +43,7 @@ def test_a_missing_trial_pack_that_is_in_force_is_a_warning_and_keeps_its_digest
     tmp_path: Path,
 ) -> None:
     packs = check_packs(
-        Packs(tmp_path), directory("absent"), directory("absent"), {"absent": "1234"}
+        PackCache(tmp_path), directory("absent"), directory("absent"), {"absent": "1234"}
     )
     assert (packs.faults, packs.digests["absent"]) == ((), "1234")
     (warning,) = packs.warnings
@@ -51,7 +51,7 @@ def test_a_missing_trial_pack_that_is_in_force_is_a_warning_and_keeps_its_digest
 
 
 def test_a_trial_pack_that_has_become_the_pack_is_no_error(tmp_path: Path) -> None:
-    packs = check_packs(Packs(tmp_path), directory("v3"), directory(), {})
+    packs = check_packs(PackCache(tmp_path), directory("v3"), directory(), {})
     assert (list(packs.digests), packs.faults, packs.warnings) == (["v3"], (), ())
 
 

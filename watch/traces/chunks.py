@@ -1,8 +1,8 @@
 """Keeps events compressed, and reads only those blocks that a search needs.
 
-A pack is a few thousand events with consecutive numbers. It is stored as blocks, each a few dozen
+A chunk is a few thousand events with consecutive numbers. It is stored as blocks, each a few dozen
 log lines compressed together. Blocks are never changed, only deleted. So that some events can go
-before others, each block lies on a shelf (`watch.traces.shelves`).
+before others, each block is in a partition (`watch.traces.partitions`).
 """
 
 import sqlite3
@@ -21,8 +21,16 @@ from router.observe.events import Action, MessageEvent, decode_event, decode_eve
 from watch.traces.dates import Dates
 from watch.traces.known_parties import KnownParties
 from watch.traces.parties import hints_of
-from watch.traces.shelves import COMMON, POSITIONS, blocks_of
-from watch.traces.terms import ENTRY_BYTES, Kind, Terms, era_of, start_of_era, term_of, terms_of
+from watch.traces.partitions import COMMON, POSITIONS, blocks_of
+from watch.traces.terms import (
+    ENTRY_BYTES,
+    TermKind,
+    Terms,
+    segment_of,
+    start_of_segment,
+    term_of,
+    terms_of,
+)
 
 CASE_END_LENGTH: Final = 4
 """A case's id is also indexed by so many of its last characters."""
@@ -39,18 +47,18 @@ _PARTY_FIELDS: Final = ("sender", "client", "recipient")
 
 
 class Dropped(NamedTuple):
-    """What one step has deleted: so many bytes, of this pack and of older ones."""
+    """What one step has deleted: so many bytes, of this chunk and of older ones."""
 
-    pack: Dates
+    chunk: Dates
     size: int
 
 
-def any_of(values: Iterable[tuple[Kind, str]]) -> Condition:
+def any_of(values: Iterable[tuple[TermKind, str]]) -> Condition:
     """Return the condition that an event has one of these values."""
     condition: Condition = {}
     for kind, value in values:
         if value:
-            needle = b"" if kind is Kind.PARTY_HINT else needle_of(value)
+            needle = b"" if kind is TermKind.PARTY_HINT else needle_of(value)
             condition.setdefault(term_of(kind, value), []).append(needle)
     return condition
 
@@ -60,11 +68,11 @@ def needle_of(value: str) -> bytes:
     return msgspec.json.encode(value)[1:]
 
 
-class Packs:
+class Chunks:
     """The tables `trace_pack` and `trace_block`, with their terms and parties.
 
-    A pack is known by its first event's number. Its blocks have the numbers from there on. Call the
-    writing methods inside a transaction.
+    A chunk is known by its first event's number. Its blocks have the numbers from there on. Call
+    the writing methods inside a transaction.
     """
 
     def __init__(self, database: sqlite3.Connection) -> None:
@@ -73,7 +81,7 @@ class Packs:
         self.parties = KnownParties(database)
 
     def add(self, first: int, heard_at: float, lines: bytes) -> None:
-        """Store log lines as a pack, with the numbers from `first` on."""
+        """Store log lines as a chunk, with the numbers from `first` on."""
         events = decode_events(lines)
         texts = lines.split(b"\n")[:-1]
         parties = Counter[str]()
@@ -82,21 +90,21 @@ class Packs:
         unknown = self.parties.add(first, parties)
         rows = []
         terms = {}
-        for block, (shelf, places) in enumerate(blocks_of(events, texts), first):
+        for block, (partition, places) in enumerate(blocks_of(events, texts), first):
             data = zlib.compress(b"\n".join([texts[place] for place in places]))
             packed_places = struct.pack(f">{len(places)}I", *places)
             terms[block] = _terms([events[place] for place in places], unknown)
             size = len(data) + len(packed_places) + ENTRY_BYTES * len(terms[block])
-            rows.append((block, first, shelf, size, packed_places, data))
+            rows.append((block, first, partition, size, packed_places, data))
         times = list(map(attrgetter("at"), events))
-        pack = first, first + len(events) - 1, heard_at
+        chunk = first, first + len(events) - 1, heard_at
         database = self._database
         database.execute(
             "INSERT INTO trace_pack VALUES (?, ?, ?, ?, ?)",
-            (*pack, min(times).timestamp(), max(times).timestamp()),
+            (*chunk, min(times).timestamp(), max(times).timestamp()),
         )
         database.executemany("INSERT INTO trace_block VALUES (?, ?, ?, ?, ?, ?)", rows)
-        self._terms.add(era_of(first), terms)
+        self._terms.add(segment_of(first), terms)
 
     def move_dates(self, first: int, seconds: float) -> None:
         query = "UPDATE trace_pack SET heard_at = heard_at + ? WHERE first_number >= ?"
@@ -105,15 +113,15 @@ class Packs:
     # ---- reading ---------------------------------------------------------------------------------
 
     def dates(self, first: int = 0) -> Iterator[Dates]:
-        """Yield the dates of the packs from a number on, oldest first."""
+        """Yield the dates of the chunks from a number on, oldest first."""
         query = "SELECT * FROM trace_pack WHERE first_number >= ? ORDER BY 1"
         return starmap(Dates, self._database.execute(query, (first,)))
 
     def dates_until(self, heard_at: float, first: int = 0) -> Iterator[Dates]:
-        """Yield the dates from a number on, up to the last pack that was heard before a time."""
+        """Yield the dates from a number on, up to the last chunk that was heard before a time."""
         query = "SELECT max(first_number) FROM trace_pack WHERE first_number >= ? AND heard_at < ?"
         last = self._database.execute(query, (first, heard_at)).fetchone()[0] or 0
-        return takewhile(lambda pack: pack.first <= last, self.dates(first))
+        return takewhile(lambda chunk: chunk.first <= last, self.dates(first))
 
     def newest_first(
         self,
@@ -122,7 +130,7 @@ class Packs:
         before: int,
         wanted: Sequence[list[bytes]] = (),
     ) -> Iterator[tuple[Dates, list[Numbered]]]:
-        """Yield each pack that reaches into a period and begins before a number, with some events.
+        """Yield each chunk that reaches into a period and begins before a number, with some events.
 
         These are at least the events that meet all conditions, and have a needle of each list in
         `wanted`.
@@ -132,15 +140,17 @@ class Packs:
             WHERE last_at >= ? AND first_at <= ? AND first_number < ? ORDER BY 1 DESC""",
             (*period, before),
         )
-        for era, of_era in groupby(starmap(Dates, rows), lambda pack: era_of(pack.first)):
+        for segment, of_segment in groupby(
+            starmap(Dates, rows), lambda chunk: segment_of(chunk.first)
+        ):
             if not conditions:
-                for pack in of_era:
-                    yield pack, self._events(pack.first, pack.last, wanted)[::-1]
+                for chunk in of_segment:
+                    yield chunk, self._events(chunk.first, chunk.last, wanted)[::-1]
                 continue
-            hits = [(each, self._terms.blocks(era, each)) for each in conditions]
+            hits = [(each, self._terms.blocks(segment, each)) for each in conditions]
             blocks = sorted(set.intersection(*(set(terms) for _, terms in hits)))
-            for pack in of_era:
-                own = blocks[bisect_left(blocks, pack.first) : bisect_right(blocks, pack.last)]
+            for chunk in of_segment:
+                own = blocks[bisect_left(blocks, chunk.first) : bisect_right(blocks, chunk.last)]
                 found: list[Numbered] = []
                 for block in own:
                     needles = [
@@ -148,18 +158,18 @@ class Packs:
                         for condition, terms in hits
                     ]
                     found += self._events(block, block, [*needles, *wanted])
-                yield pack, sorted(found, key=itemgetter(0), reverse=True)
+                yield chunk, sorted(found, key=itemgetter(0), reverse=True)
 
     def oldest_first(self, after: int) -> Iterator[Numbered]:
         """Yield at least the events after a number."""
-        packs = self._database.execute(
+        chunks = self._database.execute(
             """SELECT first_number, last_number FROM trace_pack WHERE last_number > :after
             AND first_number >= coalesce(
                 (SELECT max(first_number) FROM trace_pack WHERE first_number <= :after), 0
             ) ORDER BY 1""",
             {"after": after},
         )
-        for first, last in packs:
+        for first, last in chunks:
             yield from self._events(first, last)
 
     def _events(
@@ -171,81 +181,87 @@ class Packs:
             (first_block, last_block),
         )
         found: list[Numbered] = []
-        for pack, places, data in rows:
+        for chunk, places, data in rows:
             try:
                 own_places = struct.unpack(f">{len(places) // 4}I", places)
                 lines = dict(zip(own_places, zlib.decompress(data).split(b"\n"), strict=True))
                 for some in needles:
                     lines = _with_any(lines, some)
-                found += [(pack + place, decode_event(line)) for place, line in lines.items()]
+                found += [(chunk + place, decode_event(line)) for place, line in lines.items()]
             except zlib.error, struct.error, TypeError, ValueError:
                 raise msgspec.DecodeError("a block of events is damaged") from None
         return sorted(found, key=itemgetter(0))
 
     # ---- deleting --------------------------------------------------------------------------------
 
-    def shelves_like(self, start: str) -> list[str]:
-        """Return the shelves whose names begin with `start`."""
+    def partitions_like(self, start: str) -> list[str]:
+        """Return the partitions whose names begin with `start`."""
         query = (
             "SELECT DISTINCT shelf FROM trace_block WHERE shelf BETWEEN ?1 AND ?1 || char(0x10FFFF)"
         )
-        return [shelf for (shelf,) in self._database.execute(query, (start,))]
+        return [partition for (partition,) in self._database.execute(query, (start,))]
 
-    def shelf_sizes(self) -> dict[str, int]:
-        """Return the bytes on each shelf that belongs to one client."""
+    def partition_sizes(self) -> dict[str, int]:
+        """Return the bytes in each partition that belongs to one client."""
         query = (
             "SELECT shelf, sum(bytes) FROM trace_block WHERE shelf > ? AND shelf != ? GROUP BY 1"
         )
         return dict(self._database.execute(query, (COMMON, POSITIONS)))
 
     def drop_oldest(
-        self, last: int, most_bytes: int, shelves: Collection[str] | None = None
+        self, last: int, most_bytes: int, partitions: Collection[str] | None = None
     ) -> Dropped | None:
-        """Delete the oldest packs, or only some shelves of them. Return None if there are none.
+        """Delete the oldest chunks, or only some partitions of them. Return None if there are none.
 
-        The deletion ends at the number `last`, at the end of an era, or after `most_bytes`.
+        The deletion ends at the number `last`, at the end of a segment, or after `most_bytes`.
         """
         database = self._database
-        first = self._first_pack(shelves)
+        first = self._first_chunk(partitions)
         if first is None or first > last:
             return None
-        era = era_of(first)
-        blocks = self._blocks_of(era)
+        segment = segment_of(first)
+        blocks = self._blocks_of(segment)
         gone: set[int] = set()
         size = 0
-        for pack, own in blocks.items():
+        for chunk, own in blocks.items():
             sizes = {
                 number: own_bytes
-                for number, shelf, own_bytes in own
-                if shelves is None or shelf in shelves
+                for number, partition, own_bytes in own
+                if partitions is None or partition in partitions
             }
-            if pack.first > last or size >= most_bytes:
+            if chunk.first > last or size >= most_bytes:
                 break
-            if sizes or shelves is None:
-                dropped = pack
+            if sizes or partitions is None:
+                dropped = chunk
                 gone.update(sizes)
                 size += sum(sizes.values())
         database.executemany("DELETE FROM trace_block WHERE number = ?", zip(sorted(gone)))
-        self._terms.keep_only(era, {each[0] for own in blocks.values() for each in own} - gone)
-        if shelves is None:
+        self._terms.keep_only(segment, {each[0] for own in blocks.values() for each in own} - gone)
+        if partitions is None:
             database.execute("DELETE FROM trace_pack WHERE first_number <= ?", (dropped.first,))
             self.parties.drop(dropped.last)
         return Dropped(dropped, size)
 
-    def _first_pack(self, shelves: Collection[str] | None) -> int | None:
-        if shelves is None:
-            return next((pack.first for pack in self.dates()), None)
+    def _first_chunk(self, partitions: Collection[str] | None) -> int | None:
+        if partitions is None:
+            return next((chunk.first for chunk in self.dates()), None)
         query = "SELECT pack FROM trace_block WHERE shelf = ? ORDER BY 1 LIMIT 1"
-        firsts = (pack for shelf in shelves for (pack,) in self._database.execute(query, (shelf,)))
+        firsts = (
+            chunk
+            for partition in partitions
+            for (chunk,) in self._database.execute(query, (partition,))
+        )
         return min(firsts, default=None)
 
-    def _blocks_of(self, era: int) -> dict[Dates, list[tuple[int, str, int]]]:
-        """Return the number, shelf and size of each block of an era, by pack and oldest first."""
+    def _blocks_of(self, segment: int) -> dict[Dates, list[tuple[int, str, int]]]:
+        """Return the number, partition and size of a segment's blocks, by chunk, oldest first."""
         query = "SELECT number, shelf, bytes FROM trace_block WHERE number BETWEEN ? AND ?"
-        packs = takewhile(lambda pack: era_of(pack.first) == era, self.dates(start_of_era(era)))
+        chunks = takewhile(
+            lambda chunk: segment_of(chunk.first) == segment, self.dates(start_of_segment(segment))
+        )
         return {
-            pack: self._database.execute(query, (pack.first, pack.last)).fetchall()
-            for pack in packs
+            chunk: self._database.execute(query, (chunk.first, chunk.last)).fetchall()
+            for chunk in chunks
         }
 
 
@@ -270,11 +286,11 @@ def _terms(events: Sequence[MessageEvent], unknown_parties: set[str]) -> set[int
     recipients = values("recipient")
     hints = set().union(*map(hints_of, unknown_parties & (senders | recipients)))
     return set().union(
-        terms_of(Kind.ID, ids),
-        terms_of(Kind.CASE_END, [case[-CASE_END_LENGTH:] for case in values("case_id")]),
-        terms_of(Kind.SENDER, senders),
-        terms_of(Kind.RECIPIENT, recipients),
-        terms_of(Kind.PARTY_HINT, hints),
-        terms_of(Kind.USE_CASE, values("use_case")),
-        terms_of(Kind.OUTCOME, outcomes),
+        terms_of(TermKind.ID, ids),
+        terms_of(TermKind.CASE_END, [case[-CASE_END_LENGTH:] for case in values("case_id")]),
+        terms_of(TermKind.SENDER, senders),
+        terms_of(TermKind.RECIPIENT, recipients),
+        terms_of(TermKind.PARTY_HINT, hints),
+        terms_of(TermKind.USE_CASE, values("use_case")),
+        terms_of(TermKind.OUTCOME, outcomes),
     )

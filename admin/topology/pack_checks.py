@@ -12,7 +12,7 @@ from msgspec import Struct
 from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from router.directory.release import RouterRelease
-from router.settings.packs import Packs, PacksError
+from router.settings.pack_cache import PackCache, PacksError
 from validators.manifest import Manifest
 
 TRIAL_FORMAT: Final = 7
@@ -29,7 +29,7 @@ class CheckedPacks(Struct, frozen=True):
 
 
 def check_packs(
-    packs: Packs, wanted: Content, stored: Content, applied_digests: Mapping[str, str]
+    packs: PackCache, wanted: Content, stored: Content, applied_digests: Mapping[str, str]
 ) -> CheckedPacks:
     """Load each pack that `wanted` names.
 

@@ -24,7 +24,7 @@ class PacksError(SettingsError):
     """
 
 
-class Packs:
+class PackCache:
     """A cache of model packs, for one thread at a time.
 
     A pack is loaded on first use, and again when its files have changed. Loading takes about 0.3 s.
