@@ -1,4 +1,4 @@
-"""Checks that reading the parking queue cannot make the broker drop a parked message.
+"""Checks that reading the parking queue can neither lose a message nor fill the broker's memory.
 
 A quorum queue counts each read as a delivery, drops a message that exceeds the delivery limit, and
 shows a message's count only once it has been delivered.
@@ -8,20 +8,39 @@ too high ever to be reached.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NotRequired, TypedDict
+from contextlib import suppress
+from typing import Any, Final, NotRequired, TypedDict
 
 from router.broker.foreign_policies import find_strongest
-from router.broker.management import Management
+from router.broker.management import Management, ManagementError
 from router.broker.objects import Policy
 from router.broker.queues import NO_DELIVERY_LIMIT, POLICY_PREFIX, PRIORITY
 from router.http_client import reused_connections
 from router.names import PARKED
+
+AT_ONCE_MAX_BYTES: Final = 256 * 1024 * 1024
+"""The broker reads all that a consumer may take into its memory, however slow that consumer is."""
+PREFETCH_MAX: Final = 65_535
+"""The most that AMQP allows for one consumer. To a quorum queue, 0 means 2 000."""
+
+
+class _Size(TypedDict):
+    message_bytes: NotRequired[int]
 
 
 class _Queue(TypedDict):
     arguments: dict[str, Any]
     policy: NotRequired[object]
     operator_policy: NotRequired[object]
+
+
+def read_prefetch(api: Management, vhost: str, max_message_bytes: int) -> int:
+    """Return how many parked messages one consumer may take: all, if the queue is known to fit."""
+    with suppress(ManagementError):
+        size = api.read(_Size, "queues", vhost, PARKED, columns="message_bytes")
+        if "message_bytes" in size and size["message_bytes"] <= AT_ONCE_MAX_BYTES:
+            return PREFETCH_MAX
+    return min(PREFETCH_MAX, max(1, AT_ONCE_MAX_BYTES // max_message_bytes))
 
 
 @reused_connections()
