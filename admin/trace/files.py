@@ -24,7 +24,7 @@ import msgspec
 
 from admin.trace.wording import SearchNote
 from router.core.protocol.reference import Reference
-from router.observe.events import MessageEvent, field_name, read_line
+from router.observe.events import ID_FIELDS, MessageEvent, field_name, main_ids, read_line
 from router.observe.log_files import EVENT_START, PACKED, files_of
 from router.phrases import Phrase
 from watch.api import EventsError
@@ -42,17 +42,14 @@ _Prefilter = Callable[[bytes], Iterable[bytes]]
 """Returns those of some lines that may match, or that may be damaged."""
 
 
-class _Ids(msgspec.Struct, rename=field_name, gc=False):
-    """The fields of `MessageEvent.ids`, which decode several times faster than a whole event."""
-
-    distribution_id: str = ""
-    message_id: str = ""
-    case_id: str = ""
-    references: str = ""
-    more_references: tuple[Reference, ...] = ()
-
-
-_decode_ids: Final = msgspec.json.Decoder(_Ids).decode
+# These fields decode several times faster than a whole event.
+_ID_TYPES: Final = [
+    *((name, str, "") for name in ID_FIELDS),
+    ("more_references", tuple[Reference, ...], ()),
+]
+_decode_ids: Final = msgspec.json.Decoder(
+    msgspec.defstruct("Ids", _ID_TYPES, rename=field_name, gc=False)
+).decode
 
 
 class LocalLogs:
@@ -225,6 +222,5 @@ def _with_ids(ids: set[str], lines: bytes) -> Iterator[bytes]:
         except ValueError, RecursionError, msgspec.MsgspecError:
             yield from line.splitlines()
             continue
-        main_ids = its.distribution_id, its.message_id, its.case_id, its.references
-        if its.more_references or not ids.isdisjoint(main_ids):
+        if its.more_references or not ids.isdisjoint(main_ids(its)):
             yield from line.splitlines()

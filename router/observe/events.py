@@ -12,6 +12,7 @@ import socket
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from importlib.metadata import version
+from operator import attrgetter
 from typing import Any, Final, Literal
 
 import msgspec
@@ -170,6 +171,11 @@ _FIELDS_OF_RECEIVED: Final = (
 """The fields that are equal in the `received` and the `forwarded` event of a first attempt."""
 
 
+ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
+"""The fields of a `MessageEvent` that hold one id each. Any others are in `more_references`."""
+main_ids: Final = attrgetter(*ID_FIELDS)
+
+
 class MessageEvent(Event):
     """One step of one message. A field at its default is left out of the line.
 
@@ -287,8 +293,7 @@ class MessageEvent(Event):
     def ids(self) -> set[str]:
         """The ids by which a search finds this event."""
         answered = (each.about for each in self.more_references)
-        ids = {self.distribution_id, self.message_id, self.case_id, self.references, *answered}
-        return ids - {""}
+        return {*main_ids(self), *answered} - {""}
 
     def steps(self) -> list[MessageEvent]:
         """Return the event, preceded by its `received` event if that was left out of the log."""

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from router.observe.events import Action, MessageEvent, decode_event, decode_events
+from router.observe.events import ID_FIELDS, Action, MessageEvent, decode_event, decode_events
 from watch.traces.dates import Dates
 from watch.traces.known_parties import KnownParties
 from watch.traces.parties import hints_of
@@ -42,7 +42,6 @@ Condition = dict[int, list[bytes]]
 """Terms, of which a block must have at least one. An event that has a term has one of that term's
 needles in its line."""
 
-ID_FIELDS: Final = ("distribution_id", "message_id", "case_id", "references")
 _PARTY_FIELDS: Final = ("sender", "client", "recipient")
 
 

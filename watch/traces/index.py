@@ -18,13 +18,13 @@ from operator import attrgetter
 from typing import Any, Final
 
 from router.core.directory.version import Content
-from router.observe.events import Action, MessageEvent
+from router.observe.events import Action, MessageEvent, main_ids
 from storage.database import transaction
 from watch.api import MOST_EVENTS, Coverage, Events, Gap, Query
 from watch.traces import event_rows
 from watch.traces.answer_limits import FoundEvents
 from watch.traces.batches import Batches
-from watch.traces.chunks import CASE_END_LENGTH, ID_FIELDS, Chunks, Condition, any_of, needle_of
+from watch.traces.chunks import CASE_END_LENGTH, Chunks, Condition, any_of, needle_of
 from watch.traces.clock_steps import ClockSteps
 from watch.traces.dates import (
     DAY_SECONDS,
@@ -68,7 +68,6 @@ _KIND_OF_FIELD: Final = {
     "client": TermKind.SENDER,
     "recipient": TermKind.RECIPIENT,
 }
-_main_ids: Final = attrgetter(*ID_FIELDS)
 
 
 class Index:
@@ -260,7 +259,7 @@ class Index:
 
         def has_id(event: MessageEvent) -> bool:
             # `event.ids` builds a set, which costs as much as decoding the event.
-            may_have = event.more_references or not ids.isdisjoint(_main_ids(event))
+            may_have = event.more_references or not ids.isdisjoint(main_ids(event))
             return bool(may_have) and not ids.isdisjoint(event.ids) and passes(event)
 
         with self._snapshot():
