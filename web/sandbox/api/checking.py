@@ -13,6 +13,7 @@ from starlette.responses import Response
 
 from admin.models.fields import Models
 from clientlib.connect import ClientError
+from clientlib.language import split_cause
 from clientlib.messages import summary
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
@@ -102,7 +103,7 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
     if party is None or (rules := await parties.rules(party.vhost)) is None:
         return []
     previewed = await off_loop(request, lambda: preview_of(rules, party.client, body))
-    french, _, english = previewed.refused.partition(" / ")
+    french, english = split_cause(previewed.refused)
     if lang == "fr":
         message = f"envoyé par {party.client.id} sur {party.vhost}, le hub le refuserait : {french}"
     else:

@@ -17,6 +17,7 @@ from admin.models.fields import Models
 from admin.trace.story import describe
 from clientlib.connect import ClientError
 from clientlib.inboxes import Received
+from clientlib.language import split_cause
 from clientlib.messages import Summary, summary, use_case_of
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
@@ -394,12 +395,9 @@ class Runner:
         ]
         for message in refused[-MOST_REMARKS:]:
             if status := self._message_store.status(message, client):
-                french, _, english = (
-                    (describe(status).cause or message.reason)
-                    .replace(MESSAGE_PATH, "$")
-                    .partition(" / ")
-                )
-                texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
+                cause = describe(status).cause or message.reason
+                french, english = split_cause(cause.replace(MESSAGE_PATH, "$"))
+                texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english}"
                 yield Remark(message.at, texts, message.id)
 
 

@@ -6,6 +6,7 @@ or a timeout. `arrivals` handles the vendor's messages.
 
 from typing import Any, Final
 
+from clientlib.language import split_cause
 from web.sandbox.recette import cuts
 from web.sandbox.recette.run import Attempt, Run, step_that_sent
 from web.sandbox.recette.step_content import checks_of, values_to_show, write
@@ -152,8 +153,7 @@ def take_report(run: Run, error: dict[str, Any], now: float) -> None:
     """
     if (at := step_that_sent(run, error["referencedDistributionID"])) is None:
         return
-    french, _, english = error["errorCause"].partition(" / ")
-    english = english or french
+    french, english = split_cause(error["errorCause"])
     if error["errorCode"]["statusCode"] == _NOT_FINAL:  # it may arrive, or have arrived
         run.attempts[at].remark(now, f"Le hub signale : {french}", f"The hub reports: {english}")
     else:

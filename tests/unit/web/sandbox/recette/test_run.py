@@ -374,3 +374,18 @@ def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_ru
         run, "e", {"createCaseHealth": step_content.write(run, 0)[0]["createCaseHealth"] | surplus}
     )
     assert verdict_of(run) is RecetteVerdict.WRONG and len(msgspec.json.encode(run)) < 30_000
+
+
+def test_a_failed_step_gives_the_whole_cause_in_each_language_even_if_it_quotes_a_slash() -> None:
+    run = new_run(case_of(("receive", "chest-case")))
+    send(run, 0)
+    error = {
+        "referencedDistributionID": "robot_0",
+        "errorCode": {"statusCode": 300},
+        "errorCause": "« a / b » est inconnu / 'a / b' is unknown",
+    }
+    transitions.take_report(run, error, NOW)
+    assert run.attempts[0].values[0].why == (
+        "Le hub ne l'a pas remis : « a / b » est inconnu",
+        "The hub has not delivered it: 'a / b' is unknown",
+    )
