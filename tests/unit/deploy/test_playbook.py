@@ -1,5 +1,4 @@
-"""What can be said of deploy/ansible without running it. tests/deployed/test_playbook.py runs
-it."""
+"""What can be said of deploy/ansible without running it. tests/deployed runs it."""
 
 import ast
 import json
