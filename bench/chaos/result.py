@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from bench.accounting.ledger import LedgerResult
 from bench.chaos.faults import KINDS, FaultKind, victims_among
+from bench.interference import Interference, warning_lines
 from bench.reports.benchmark_result import ResultFile
 from bench.resource_usage import Machine
 
@@ -106,6 +107,8 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     untrue: tuple[str, ...] = ()
     """The errors found in the hub's state after power cuts, and in its report."""
     reported: Reported | None = None
+    interference: Interference = Interference()
+    """In the calm before each fault. A fault can leave orphans, whose time would count too."""
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -196,6 +199,7 @@ def summary(run: Chaos) -> Iterable[str]:
             f"{reported.missing_seconds:.0f} s missing, "
             f"{reported.outage_seconds:.0f} s of outages of the hub"
         )
+    yield from warning_lines([run.interference])
     if run.late:
         yield f"LATE: {'; '.join(run.late)}"
     if run.unshown:

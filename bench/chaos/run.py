@@ -25,6 +25,7 @@ from bench.failure import BenchFailure
 from bench.generator.load_run import LoadRun
 from bench.generator.processes import wait_until
 from bench.generator.senders import BURST_SECONDS
+from bench.interference import InterferenceMeter
 from bench.private_hub.hub import BenchHub, make_clients
 from bench.private_hub.rounds import Say
 from bench.resource_usage import describe_machine, load_average
@@ -102,6 +103,7 @@ class ChaosRun:
         self._folder = folder
         self._options = options
         self._say = say
+        self._meter = InterferenceMeter()
         self._load_began = 0.0
         self._journals: tuple[Path, ...] = ()
         clients = make_clients(options.clients)
@@ -152,6 +154,7 @@ class ChaosRun:
             verdict=ledger_result,
             untrue=(*power.untrue, *untrue),
             reported=reported,
+            interference=self._meter.result(),
         )
 
     def keep_evidence(self, results: Path) -> Path:
@@ -182,7 +185,7 @@ class ChaosRun:
             strikes = []
             self._load_began = time.time()
             self._journals = load.journals
-            for strike in self._strikes(FaultInjector(load, router, victims, rate)):
+            for strike in self._strikes(FaultInjector(load, router, victims, rate, self._meter)):
                 strikes.append(strike)
                 struck(strike)
             offered = load.progress()
@@ -200,7 +203,7 @@ class ChaosRun:
             seconds,
         )
 
-    def _strikes(self, striker: FaultInjector) -> Iterator[InjectedFault]:
+    def _strikes(self, injector: FaultInjector) -> Iterator[InjectedFault]:
         """Inject faults and yield their records.
 
         Stop when the time is up and every kind has been injected, or when the hub or a node fails
@@ -215,7 +218,7 @@ class ChaosRun:
                 return
             for _ in range(TRIES_MAX):
                 self._say(fault.kind.name, min(share, 1.0))
-                strike = striker.strike(fault)
+                strike = injector.strike(fault)
                 yield strike
                 if strike.recovery_seconds is None or strike.whole_seconds is None:
                     return
@@ -228,12 +231,18 @@ class FaultInjector:
     """Injects faults under one load, one at a time."""
 
     def __init__(
-        self, load: LoadRun, router: RouterUnderTest, victims: Victims, rate: float
+        self,
+        load: LoadRun,
+        router: RouterUnderTest,
+        victims: Victims,
+        rate: float,
+        meter: InterferenceMeter,
     ) -> None:
         self._load = load
         self._router = router
         self._victims = victims
         self._rate = rate
+        self._meter = meter
         self._tail = Tail(load.journals)
         self._begun = time.monotonic_ns()
 
@@ -241,7 +250,8 @@ class FaultInjector:
         """Inject a fault, undo it even on an error, and wait for the hub and all its nodes."""
         tail = self._tail
         wait_until(self._has_caught_up, CATCH_UP_SECONDS, LOOK_SECONDS)
-        time.sleep(CALM_SECONDS)
+        with self._meter.measuring():
+            time.sleep(CALM_SECONDS)
         aim = self._victims.aim(fault)
         unsettled, unconfirmed = self._fill()
         began = time.monotonic_ns()

@@ -19,6 +19,7 @@ from subprocess import DEVNULL
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from bench.interference import warning_if_busy
 from bench.micro.served import served
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
@@ -204,7 +205,7 @@ def main() -> None:
     parser.add_argument("--days", type=int, default=400)
     options = parser.parse_args()
     content = directory_of(options.clients)
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as folder, warning_if_busy(print):
         file = Path(folder, "watch.sqlite")
         fill(file, day_of(time.time()), options.days, content)
         print(f"file: {file.stat().st_size / 2**20:.0f} MiB")

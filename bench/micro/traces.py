@@ -18,6 +18,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from bench.interference import warning_if_busy
 from bench.micro.served import ROUNDS, served
 from router.observe.events import Action, MessageEvent, message_event
 from storage.database import transaction
@@ -105,5 +106,5 @@ def _cpu_seconds() -> float:
 
 if __name__ == "__main__":
     for size in sys.argv[1:]:
-        with TemporaryDirectory() as temporary:
+        with TemporaryDirectory() as temporary, warning_if_busy(print):
             measure(int(size), Path(temporary))

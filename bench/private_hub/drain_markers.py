@@ -19,6 +19,7 @@ from yarl import URL
 from bench.failure import BenchFailure, LoadError
 from bench.generator.amqp import Publisher, Reader, properties
 from bench.generator.jobs import SenderRoute, Target
+from bench.interference import CoreTime
 from bench.messages.bodies import Bodies
 from bench.messages.parsing import read
 from router.errors import BrokerError
@@ -45,6 +46,7 @@ class CpuReading(NamedTuple):
     forwarder_cpu_seconds: float
     cpu_seconds_by_worker: Mapping[int, float] = {}
     """The keys are the workers' pids."""
+    core_time: CoreTime = CoreTime()
 
     @property
     def nanoseconds(self) -> int:

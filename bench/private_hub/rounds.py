@@ -19,6 +19,7 @@ from bench.accounting.latency import measure
 from bench.failure import LoadError
 from bench.generator.jobs import ring, routes_of
 from bench.generator.load_run import LoadRun, wait_idle
+from bench.interference import read_core_time
 from bench.messages.bodies import Bodies, parse_mix
 from bench.private_hub.cpu_limit import precise_cpu_seconds
 from bench.private_hub.drain_markers import CpuReading, Markers, with_own_key
@@ -212,7 +213,7 @@ class Bench:
             before = self._yardstick_us()
             drain = asyncio.run(
                 markers.watch(
-                    begin, lambda: self._moment(forwarder), forwarder.check, DRAIN_SECONDS
+                    begin, lambda: self._cpu_reading(forwarder), forwarder.check, DRAIN_SECONDS
                 )
             )
             rss = forwarder.rss_bytes()
@@ -273,7 +274,7 @@ class Bench:
                     else:
                         share = arrived / arrivals if arrivals else 1.0
                     if share >= 1 or (not options.seconds and now - changed_at > STALL_SECONDS):
-                        return self._moment(forwarder)
+                        return self._cpu_reading(forwarder)
                     say(doing, share)
                     time.sleep(LOOK_SECONDS)
 
@@ -326,11 +327,14 @@ class Bench:
 
         return say
 
-    def _moment(self, forwarder: Forwarder) -> CpuReading:
+    def _cpu_reading(self, forwarder: Forwarder) -> CpuReading:
         """Return the current time and the CPU time used so far by the broker and the forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
         workers = {pid: precise_cpu_seconds(pid) for pid in forwarder.worker_pids()}
-        return CpuReading(time.monotonic(), broker, forwarder.cpu_seconds(), workers)
+        now = time.monotonic()
+        return CpuReading(
+            now, broker, forwarder.cpu_seconds(), workers, read_core_time(self._broker_pids)
+        )
 
     def _yardstick_us(self) -> float:
         return yardstick_us(self._body(1))
@@ -348,11 +352,12 @@ def _start(forwarder: Forwarder) -> float:
 
 
 def _used(begin: CpuReading, end: CpuReading) -> dict[str, Any]:
-    """Return the wall time and the CPU times between two moments."""
+    """Return the wall time, the CPU times and the interference between two readings."""
     return {
         "seconds": end.seconds - begin.seconds,
         "cpu_seconds": end.forwarder_cpu_seconds - begin.forwarder_cpu_seconds,
         "broker_cpu_seconds": end.broker_cpu_seconds - begin.broker_cpu_seconds,
+        "interference": end.core_time.since(begin.core_time).interference(),
         "workers_cpu_seconds": tuple(
             seconds - begin.cpu_seconds_by_worker.get(pid, 0.0)
             for pid, seconds in end.cpu_seconds_by_worker.items()

@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from bench.accounting.latency import Latency
 from bench.accounting.ledger import LedgerResult
+from bench.interference import Interference
 from bench.resource_usage import Machine
 from router.settings.sections import WorkersConfig
 
@@ -110,6 +111,7 @@ class Round(Struct, frozen=True, kw_only=True):
     """For each router, the messages that each of its workers forwarded, run-up included."""
     workers_cpu_seconds: tuple[float, ...] = ()
     """The CPU time of each router's workers, without their supervisors."""
+    interference: Interference = Interference()
 
     @property
     def rate(self) -> float:

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from bench.accounting.latency import Latency
 from bench.accounting.ledger import LedgerResult
+from bench.interference import Interference, warning_lines
 from bench.reports.benchmark_result import ResultFile
 from bench.resource_usage import Machine
 
@@ -44,6 +45,8 @@ class RateStep(Struct, frozen=True, kw_only=True):
     """`NONE` for a step that held, or that was interrupted."""
     generator_cpu_share: float
     """The share of the time in which the generator's busiest process ran or waited for a core."""
+    interference: Interference = Interference()
+    """On the generator's machine. The processes of a hub there do not count."""
 
 
 class Sample(Struct, frozen=True, kw_only=True):
@@ -98,3 +101,7 @@ class LoadResult(ResultFile, frozen=True, kw_only=True):
     unserved_clients: int
     """The clients of which the hub carried no message when the run ended."""
     circumstances: Circumstances
+
+    @property
+    def warnings(self) -> list[str]:
+        return warning_lines(step.interference for step in self.steps)

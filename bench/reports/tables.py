@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from bench.accounting.latency import PERCENTILES, by_name
+from bench.interference import warning_lines
 from bench.reports.benchmark_result import (
     FORWARDERS,
     ROUTER,
@@ -154,6 +155,7 @@ def summary(result: Result) -> Iterable[str]:
     for forwarder in (*FORWARDERS[1:], UNCONVERTED):
         if result.of(ROUTER) and result.of(forwarder):
             yield f"router / {forwarder}: {result.ratio(forwarder)}"
+    yield from warning_lines(each.interference for each in result.rounds)
     if result.rivals_faults:
         yield f"rivals: {'; '.join(result.rivals_faults)}"
     yield (

@@ -20,6 +20,7 @@ from bench.generator.amqp import Address
 from bench.generator.jobs import Target
 from bench.generator.load_run import LoadRun
 from bench.generator.processes import ABANDON_STEP, STATUS_SECONDS, STOP
+from bench.interference import Interference, InterferenceMeter, local_hub_pids
 from bench.messages.bodies import Bodies, parse_mix
 from bench.realistic_mix import XML_WRITERS_SHARE
 from bench.reports.load_test_result import Bottleneck, Circumstances, LoadResult, RateStep, Sample
@@ -87,6 +88,7 @@ class _PlayedStep(NamedTuple):
     held: bool
     bound: Bottleneck
     cpu_share: float
+    interference: Interference
 
 
 class LoadTest:
@@ -223,12 +225,16 @@ class LoadTest:
         processes = self._load.processes
         for process in processes:
             process.longest_stall_seconds = 0.0
-        busy_before = {process.pid: busy_seconds(process.pid) for process in processes}
-        phase = self._timeline.begin(time.monotonic_ns(), rate, count)
-        self._load.start_step()
-        self._observe(self._plan.step_seconds, until=lambda: self._outstanding() > OUTSTANDING_MAX)
-        now_ns = time.monotonic_ns()
-        busiest_seconds = max(busy_seconds(pid) - before for pid, before in busy_before.items())
+        meter = InterferenceMeter(local_hub_pids())
+        with meter.measuring():
+            busy_before = {process.pid: busy_seconds(process.pid) for process in processes}
+            phase = self._timeline.begin(time.monotonic_ns(), rate, count)
+            self._load.start_step()
+            self._observe(
+                self._plan.step_seconds, until=lambda: self._outstanding() > OUTSTANDING_MAX
+            )
+            now_ns = time.monotonic_ns()
+            busiest_seconds = max(busy_seconds(pid) - before for pid, before in busy_before.items())
         cpu_share = min(1.0, busiest_seconds * 1e9 / (now_ns - phase.begin_ns))
 
         limit_ms = self._plan.p99_limit_ms
@@ -239,14 +245,14 @@ class LoadTest:
             self._observe(limit_ms / 1000 + 2 * STATUS_SECONDS, until=lambda: phase.is_complete)
         held = phase.is_timely and not self._is_step_abandoned
         if held or self._is_interrupted:
-            return _PlayedStep(phase, held, Bottleneck.NONE, cpu_share)
+            return _PlayedStep(phase, held, Bottleneck.NONE, cpu_share, meter.result())
         bound = bound_of_miss(
             cpu_share=cpu_share,
             stall_ms=1000 * max(process.longest_stall_seconds for process in processes),
             p99_ms=max(limit_ms, phase.histogram.get_value_at_percentile(99) / 1000),
             is_limited=self._over_quota() > 0 or self._is_at_connection_limit(),
         )
-        return _PlayedStep(phase, held, bound, cpu_share)
+        return _PlayedStep(phase, held, bound, cpu_share, meter.result())
 
     def _observe(self, seconds: float, until: Callable[[], bool]) -> None:
         """Follow the journals until the time is over, the condition holds, or an interruption."""
@@ -384,6 +390,7 @@ class LoadTest:
             held=played.held,
             bound=played.bound,
             generator_cpu_share=round(played.cpu_share, 2),
+            interference=played.interference,
         )
 
     def _circumstances(self) -> Circumstances:

@@ -5,6 +5,7 @@ from typing import Annotated
 
 import typer
 
+from bench.interference import warning_lines
 from bench.private_hub.compare import PLAIN, REALISTIC, ForwarderComparison, as_load
 from bench.private_hub.compare import markdown as comparison_table
 from bench.private_hub.rounds import Bench
@@ -69,7 +70,8 @@ def compare(
     found = ResultSet(command="compare", started=measured[0].started, results=measured)
     path = write(found, results)
     lines = [line for result in measured for line in (*round_tables(result), *summary(result))]
-    lines += ["", *comparison_table(comparisons), "", f"written: {path}"]
+    busy = warning_lines(each.interference for result in measured for each in result.rounds)
+    lines += ["", *comparison_table(comparisons), "", *busy, f"written: {path}"]
     for each in comparisons:
         page = write_page(each.load, path.with_stem(f"{path.stem}-{each.traffic}"))
         lines.append(f"written: {page}")

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from bench.interference import warning_if_busy
 from bench.micro.instructions import (
     SCENARIO_NAMES,
     CountError,
@@ -45,7 +46,9 @@ def micro(
         "--benchmark-sort=min",
         "--benchmark-columns=min,median,max",
     ]
-    raise typer.Exit(subprocess.run(command, cwd=folder).returncode)
+    with warning_if_busy(say):
+        code = subprocess.run(command, cwd=folder).returncode
+    raise typer.Exit(code)
 
 
 def _print_instructions(scenarios: list[str]) -> None:

@@ -150,7 +150,8 @@ def run(address: Address, vhosts: Sequence[str], plan: LoadPlan, results: Path) 
     page = path.with_suffix(".html")
     page.write_text(html_report(result), encoding="utf-8")
     say(table([_row(step) for step in result.steps], STEP_HEADING))
-    say(result.verdict)
+    for line in (result.verdict, *result.warnings):
+        say(line)
     say(f"written: {path} and {page}")
     raise typer.Exit(_exit_code(result))
 

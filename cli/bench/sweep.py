@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 from msgspec.structs import replace
 
+from bench.interference import warning_lines
 from bench.private_hub.compare import as_load
 from bench.private_hub.scaling import measure_scaling, scaling_chart, scaling_table
 from bench.private_hub.sweep import combinations, markdown
@@ -105,7 +106,8 @@ def _end_sweep(found: ResultSet, rows: Iterable[str], written: str) -> None:
     machine = found.results[0].machine
     load_before = found.results[0].load_before
     about = f"machine: {machine.cpu_model}, {machine.cores} cores, load before {load_before:.2f}"
-    print_and_exit((*rows, about, written), 1 if found.faults else 0)
+    busy = warning_lines(each.interference for result in found.results for each in result.rounds)
+    print_and_exit((*rows, about, *busy, written), 1 if found.faults else 0)
 
 
 def _numbers(name: str, text: str, most: int) -> list[int]:

@@ -17,6 +17,7 @@ from bench.generator.load_run import LoadRun
 from bench.generator.processes import BURST, FENCE, ChildProcess, Commands
 from bench.generator.recipients import Recipients
 from bench.generator.senders import Load, Sender
+from bench.interference import InterferenceMeter
 from bench.private_hub import soak
 from bench.private_hub.hub import make_clients
 from router.broker.connection import Link
@@ -124,6 +125,6 @@ def test_chaos_says_never_only_if_it_could_observe_that_the_hub_did_not_recover(
         monkeypatch.setattr(chaos, f"{pause}_SECONDS", 0)
     load = Mock(journals=(), connected=is_connected, progress=lambda: Mock(waiting=1000))
     router = Mock(in_hand=lambda: (100, 100), running=Mock(ready=lambda: is_ready))
-    striker = chaos.FaultInjector(load, router, Mock(), 10)
+    injector = chaos.FaultInjector(load, router, Mock(), 10, InterferenceMeter())
     with nullcontext() if blames_hub else pytest.raises(BenchFailure):
-        assert striker.strike(ScheduledFault(KINDS[0], 0)).recovery_seconds is None
+        assert injector.strike(ScheduledFault(KINDS[0], 0)).recovery_seconds is None

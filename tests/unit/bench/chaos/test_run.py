@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from bench.chaos.run import FaultInjector
+from bench.interference import InterferenceMeter
 from deploy.local import LocalClusterError
 
 
@@ -33,7 +34,7 @@ def test_chaos_times_a_slow_boot_and_restarts_only_a_node_that_never_rejoins(
     monkeypatch.setattr("bench.generator.processes.time", clock)
     restart = Mock(side_effect=LocalClusterError("the node does not boot"))
     victims = Mock(whole=lambda: clock.seconds >= boot_seconds, make_whole=restart)
-    striker = FaultInjector(Mock(journals=()), Mock(), victims, rate=10)
+    injector = FaultInjector(Mock(journals=()), Mock(), victims, rate=10, meter=InterferenceMeter())
 
-    assert striker._wait_whole(mended_ns=0) == whole_seconds
+    assert injector._wait_whole(mended_ns=0) == whole_seconds
     assert restart.called == (whole_seconds is None)

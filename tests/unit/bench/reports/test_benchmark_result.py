@@ -4,7 +4,9 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
+from bench.interference import CoreTime
 from bench.reports.benchmark_result import NULL, ROUTER, SHOVEL, Result, Spread, write
 from bench.reports.tables import row, summary, table
 from tests.support.bench_results import a_result, a_round
@@ -71,3 +73,14 @@ def test_message_loss_by_a_compared_forwarder_is_reported_without_failing_the_be
 def test_a_bench_result_is_written_to_a_json_file_and_read_back_unchanged(tmp_path: Path) -> None:
     path = write(GOOD, tmp_path / "results")
     assert path.suffix == ".json" and msgspec.json.decode(path.read_bytes(), type=Result) == GOOD
+
+
+def test_a_round_on_a_busy_machine_gets_a_warning_in_the_summary_and_the_file(
+    tmp_path: Path,
+) -> None:
+    busy = replace(a_round(1, ROUTER, 1.0), interference=CoreTime(2, 1).interference())
+    result = a_result(busy, a_round(2, ROUTER, 1.0))
+    warning = "the machine was busy: other processes took 50%"
+    assert f"WARNING: in 1 of 2 measurements, {warning}" in "\n".join(summary(result))
+    assert warning in write(result, tmp_path).read_text()
+    assert "WARNING" not in "\n".join(summary(GOOD))

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from bench.accounting.journal import RecordKind
 from bench.accounting.latency import Latency, measure
 from bench.accounting.ledger import FAULTS
+from bench.interference import CoreTime
 from bench.reports.html_pages import (
     LEDGER_LABELS,
     POINTS_MAX,
@@ -134,3 +135,10 @@ def test_thinning_a_day_of_samples_keeps_one_second_of_peak_dip_or_gap() -> None
     unusual = {1000: 900.0, 2000: 0.0, 3000: None}
     kept = thinned([(second, unusual.get(second, 5.0)) for second in range(86_400)])
     assert len(kept) <= POINTS_MAX and set(unusual.items()) <= set(kept)
+
+
+def test_the_report_warns_only_if_the_machine_was_busy_in_a_step() -> None:
+    calm = a_load()
+    steps = tuple(replace(each, interference=CoreTime(10, 4).interference()) for each in calm.steps)
+    assert "the machine was busy" not in html_report(calm)
+    assert "other processes took 40%" in html_report(replace(calm, steps=steps))
