@@ -18,7 +18,7 @@ from io import BufferedReader
 from itertools import chain
 from math import inf
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -47,7 +47,7 @@ _ID_TYPES: Final = [
     *((name, str, "") for name in ID_FIELDS),
     ("more_references", tuple[Reference, ...], ()),
 ]
-_decode_ids: Final = msgspec.json.Decoder(
+_decode_ids: Final[Callable[[bytes], Any]] = msgspec.json.Decoder(
     msgspec.defstruct("Ids", _ID_TYPES, rename=field_name, gc=False)
 ).decode
 
