@@ -11,6 +11,17 @@ import { text } from "./texts.js";
 const AGAIN_MS = 3000;
 const ACCESS_CHECK_MS = 15000;
 const PAGES_IN_FOLDERS = ["exchanges", "overview", "recette", "report", "write"];
+/** The stylesheets that a page needs beside style.css, in the order of the cascade. */
+const STYLESHEETS = {
+  check: ["writing"],
+  exchanges: ["exchanges"],
+  faults: ["operator", "report"],
+  operations: ["operator"],
+  overview: ["operator"],
+  recette: ["recette"],
+  report: ["operator", "report"],
+  write: ["writing"],
+};
 const CLIENT_PAGES = new Map([
   ["", "exchanges"],
   ["m", "exchanges"],
@@ -141,6 +152,18 @@ function leaveWhenAccessEnds() {
   document.addEventListener("visibilitychange", check);
 }
 
+/** Resolves even if the file does not load, because a page without its styles still works. */
+const addStylesheet = (name) =>
+  new Promise((resolve) => {
+    const link = {
+      rel: "stylesheet",
+      href: `/pages/${name}.css`,
+      onload: resolve,
+      onerror: resolve,
+    };
+    document.head.append(Object.assign(document.createElement("link"), link));
+  });
+
 async function showPage(page, client, rest) {
   if (!page || (rest && !client)) {
     const home = html`<a class="button" href="/">${text("home")}</a>`;
@@ -148,7 +171,9 @@ async function showPage(page, client, rest) {
   }
   document.title = [rest && short(client.id), text(page), "hubex"].filter(Boolean).join(" · ");
   const file = PAGES_IN_FOLDERS.includes(page) ? `./${page}/page.js` : `./${page}.js`;
-  const { show } = await import(file);
+  // These go first, so that printing.css, which the module may add, overrides them.
+  const styled = (STYLESHEETS[page] ?? []).map(addStylesheet);
+  const [{ show }] = await Promise.all([import(file), ...styled]);
   await show(main, { client, rest });
 }
 

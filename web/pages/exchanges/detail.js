@@ -36,7 +36,7 @@ import {
 } from "./state.js";
 import { timeline } from "./timeline.js";
 
-const NARROW_PIXELS = 900; // as in style.css
+const NARROW_PIXELS = 900; // as in exchanges.css
 const UTC_TIME = /(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g;
 
 export function drawDetail() {
