@@ -9,7 +9,6 @@ which bounds the memory, and either side notices the other's death by it. The st
 pools share one pipe: they hang if a worker dies while it writes, and outlive a killed command.
 """
 
-import gc
 import os
 import signal
 import stat
@@ -161,7 +160,6 @@ def _start[T](
         # While a worker holds a reading end, the command's death does not break that pipe.
         for pipe in (ours, *others):
             pipe.close()
-        gc.freeze()  # a collection would copy the memory that is shared with the command
         with suppress(ConnectionError):
             for chunk in share:
                 theirs.send([work(file) for file in chunk.files])
