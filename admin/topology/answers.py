@@ -59,7 +59,7 @@ class ListedApplication(Struct, frozen=True):
     version: str
 
 
-class ListedNode(Struct, frozen=True):
+class NodeFacts(Struct, frozen=True):
     """A node. One that is down or has just started gives neither its disk nor its applications."""
 
     running: bool = False

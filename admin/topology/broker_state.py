@@ -9,7 +9,7 @@ from admin.topology.answers import (
     FeatureFlag,
     ListedBinding,
     ListedLimits,
-    ListedNode,
+    NodeFacts,
     User,
     VhostRights,
 )
@@ -107,7 +107,7 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     actual_vhosts = {
         name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours
     }
-    nodes = api.read(list[ListedNode], "nodes", columns=",".join(ListedNode.__struct_fields__))
+    nodes = api.read(list[NodeFacts], "nodes", columns=",".join(NodeFacts.__struct_fields__))
     # RabbitMQ cannot be downgraded, so a delay that is in force stays while a node is away.
     is_delaying = any(has_nack_delay(vhost.policies) for vhost in actual_vhosts.values())
     return Actual(
@@ -178,7 +178,7 @@ def _user_limits(api: Management) -> dict[str, UserLimits] | None:
     }
 
 
-def _disk_free_bytes(nodes: Iterable[ListedNode]) -> int | None:
+def _disk_free_bytes(nodes: Iterable[NodeFacts]) -> int | None:
     free = [
         max(0, node.disk_free - node.disk_free_limit)
         for node in nodes

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from admin.topology.answers import FeatureFlag, ListedNode
+from admin.topology.answers import FeatureFlag, NodeFacts
 from router.broker.objects import series_of
 from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
@@ -38,7 +38,7 @@ def version_warnings(version: str, cluster_name: str) -> list[str]:
     ]
 
 
-def all_nodes_can_delay(nodes: Sequence[ListedNode], feature_flags: Sequence[FeatureFlag]) -> bool:
+def all_nodes_can_delay(nodes: Sequence[NodeFacts], feature_flags: Sequence[FeatureFlag]) -> bool:
     """Return whether all nodes can delay a nacked message, given the management API's lists.
 
     A node that is down or has just started names no version. The feature flag answers for it, but
@@ -49,7 +49,7 @@ def all_nodes_can_delay(nodes: Sequence[ListedNode], feature_flags: Sequence[Fea
     return min(map(_series_of_node, nodes), default=()) >= OLDEST_WITH_DELAY
 
 
-def _series_of_node(node: ListedNode) -> tuple[int, ...]:
+def _series_of_node(node: NodeFacts) -> tuple[int, ...]:
     for application in node.applications:
         if application.name == "rabbit":
             return series_of(application.version)

@@ -239,7 +239,7 @@ _FROM: Final = {
 }
 """The words for a message's arrival from each queue other than a client's dispatch queue."""
 _WITHOUT_REPORT: Final = {
-    Action.LOST: StageWording.LOST_UNTOLD,
+    Action.LOST: StageWording.LOST_UNREPORTED,
     Action.DISCARDED: StageWording.ONLY_RECORDED,
 }
 """The words for an action whose error report could not be delivered."""
@@ -260,7 +260,7 @@ def stage_of(event: MessageEvent) -> Stage:
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
     if event.action == Action.REFUSED and not event.queue:
-        what = StageWording.REFUSED_UNTOLD()
+        what = StageWording.REFUSED_UNREPORTED()
     elif event.unreported and event.action in _WITHOUT_REPORT:
         what = _WITHOUT_REPORT[event.action]()
     else:

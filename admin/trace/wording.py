@@ -67,7 +67,7 @@ class StageWording(Wording):
     FROM_PARKING = "arrivé au terme de sa mise de côté", "came to the end of its parking"
     FORWARDED = "transmis et confirmé", "forwarded and confirmed"
     REFUSED = "refusé, rapport confirmé", "refused, report confirmed"
-    REFUSED_UNTOLD = "refusé, émetteur non prévenu", "refused, sender not told"
+    REFUSED_UNREPORTED = "refusé, émetteur non prévenu", "refused, sender not told"
     RETRIED = "à réessayer", "to be tried again"
     PARKED = "mis de côté", "parked"
     DISCARDED = "écarté", "discarded"
@@ -76,7 +76,7 @@ class StageWording(Wording):
     UNREPORTED = "en retard, émetteur non prévenu", "overdue, sender not told"
     NOTICED = "en retard, émetteur prévenu", "overdue, sender told"
     LOST = "données perdues par le broker, émetteur prévenu", "broker lost data, sender told"
-    LOST_UNTOLD = (
+    LOST_UNREPORTED = (
         "données perdues par le broker, émetteur non prévenu",
         "broker lost data, sender not told",
     )

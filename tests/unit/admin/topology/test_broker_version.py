@@ -2,7 +2,7 @@
 
 import pytest
 
-from admin.topology.answers import FeatureFlag, ListedApplication, ListedNode
+from admin.topology.answers import FeatureFlag, ListedApplication, NodeFacts
 from admin.topology.broker_version import all_nodes_can_delay, version_faults, version_warnings
 from deploy.local.broker_command import pinned_version
 from router.names import LOCAL_CLUSTER_NAME
@@ -41,7 +41,7 @@ def test_a_cluster_delays_nacked_messages_only_once_all_its_nodes_are_known_to_b
     versions: tuple[str, ...], flag_state: str, can_delay: bool
 ) -> None:
     nodes = [
-        ListedNode(applications=(ListedApplication("rabbit", each),) if each else ())
+        NodeFacts(applications=(ListedApplication("rabbit", each),) if each else ())
         for each in versions
     ]
     flags = [FeatureFlag("rabbitmq_4.3.0", flag_state)]
