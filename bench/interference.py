@@ -1,8 +1,8 @@
 """Finds out whether something else took processor time during a measurement. Linux only.
 
 Other processes' time is what the cores worked, less the time of the bench's own processes. So it
-includes processes that came and went, and those of other containers. The kernel's threads and
-interrupts count as the bench's own, because they mostly serve its disk and its sockets.
+includes processes that came and went, and those of other containers. The kernel's threads
+count as the bench's own, because they mostly serve its disk and its sockets.
 """
 
 import os
@@ -74,10 +74,13 @@ def read_core_time(own_pids: Iterable[int] = ()) -> CoreTime:
     # Some containers show only their own cores, under other numbers.
     is_numbered_alike = max(allowed) < len(all_cores)
     cores = [all_cores[number] for number in allowed] if is_numbered_alike else all_cores
-    worked = sum(core.user + core.nice + core.system for core in cores)
+    worked = sum(core.user + core.nice + core.system + core.irq + core.softirq for core in cores)
     stolen = sum(core.steal for core in cores)
-    rest = sum(core.idle + core.iowait + core.irq + core.softirq for core in cores)
-    return CoreTime(worked + stolen + rest, worked - own_seconds, stolen)
+    idle = sum(core.idle + core.iowait for core in cores)
+    # A kernel that times interrupts leaves them out of the processes' times. Others show no `irq`.
+    if any(core.irq for core in cores):
+        own_seconds += sum(core.irq + core.softirq for core in cores)
+    return CoreTime(worked + stolen + idle, worked - own_seconds, stolen)
 
 
 def _tree_seconds(roots: set[int]) -> float:
