@@ -1,8 +1,8 @@
 """Finds out whether something else took processor time during a measurement. Linux only.
 
 Other processes' time is what the cores worked, less the time of the bench's own processes. So it
-includes processes that came and went, and those of other containers. The kernel's threads
-count as the bench's own, because they mostly serve its disk and its sockets.
+includes processes that came and went, and those of other containers. It also includes the kernel's
+threads, which take a few per cent when the disk is busy.
 """
 
 import os
@@ -24,7 +24,6 @@ NOISE_SECONDS: Final = 0.25
 """Less time than this gets no warning, because each process's time is rounded to 10 ms."""
 _SERVERS: Final = frozenset(("beam.smp", "haproxy"))
 _HUB_COMMANDS: Final = frozenset(("run", "watch", "ihm", "demo"))
-_KERNEL_THREADS_PID: Final = 2
 
 
 class Interference(Struct, frozen=True):
@@ -84,7 +83,7 @@ def read_core_time(own_pids: Iterable[int] = ()) -> CoreTime:
 
 
 def _tree_seconds(roots: set[int]) -> float:
-    """Return the CPU time of the kernel's threads, some processes and their descendants."""
+    """Return the CPU time of some processes and their descendants."""
     children = defaultdict[int, list[int]](list)
     seconds = {}
     for process in psutil.process_iter(("ppid", "cpu_times")):
@@ -93,8 +92,7 @@ def _tree_seconds(roots: set[int]) -> float:
             seconds[process.pid] = (
                 times.user + times.system + times.children_user + times.children_system
             )
-    # In a container, that pid belongs to an ordinary process, which has a parent.
-    generation = roots | ({_KERNEL_THREADS_PID} & set(children[0]))
+    generation = roots
     own = set[int]()
     while generation:
         own |= generation
