@@ -9,6 +9,7 @@ import asyncio
 import json
 import os
 import sys
+from collections.abc import Coroutine
 from pathlib import Path
 from typing import Any
 
@@ -24,9 +25,34 @@ _BRIEF = {"_count", "store_probe", "time_out", "publish_in", "ask", "taken", "ac
 """Short tasks that start so often that the test could take them for lasting ones."""
 
 
+class _Observed(Coroutine[Any, Any, Any]):
+    """A task's coroutine, which notes the future that it waits for."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, Any]) -> None:
+        self.coroutine = coroutine
+        self.awaited: Any = None
+
+    def send(self, value: Any) -> Any:
+        self.awaited = self.coroutine.send(value)
+        return self.awaited
+
+    def throw(self, *error: Any) -> Any:
+        self.awaited = self.coroutine.throw(*error)
+        return self.awaited
+
+    def __await__(self) -> Any:
+        return self.coroutine.__await__()
+
+
+def _observed_task(
+    loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, Any], **options: Any
+) -> asyncio.Task[Any]:
+    return asyncio.Task(_Observed(coroutine), loop=loop, **options)
+
+
 def _name_of(task: asyncio.Task[Any]) -> str | None:
     """Name a task by its object and method, or return None if it is brief or a library's."""
-    frame = task.get_coro().cr_frame
+    frame = task.get_coro().coroutine.cr_frame
     if not frame.f_globals["__name__"].startswith(("router.", "watch.")):
         return None
     if frame.f_code.co_name in _BRIEF:
@@ -38,13 +64,13 @@ def _name_of(task: asyncio.Task[Any]) -> str | None:
 
 def _waits_to_restart(task: asyncio.Task[Any]) -> bool:
     """Return whether the task is a failed part in its pause, in which no real error can occur."""
-    coroutine = task.get_coro()
+    coroutine = task.get_coro().coroutine
     is_part = coroutine.cr_code is RestartedParts.run.__code__
     return is_part and getattr(coroutine.cr_await, "cr_code", None) is asyncio.sleep.__code__
 
 
 def _waits_in_aiormq(task: asyncio.Task[Any]) -> bool:
-    coroutine = task.get_coro()
+    coroutine = task.get_coro().coroutine
     while frame := getattr(coroutine, "cr_frame", None):
         if frame.f_globals["__name__"].startswith("aiormq"):
             return True
@@ -52,17 +78,17 @@ def _waits_in_aiormq(task: asyncio.Task[Any]) -> bool:
     return False
 
 
-def _obey(files: Path, main: asyncio.Task[Any]) -> None:
-    asyncio.get_running_loop().call_later(0.1, _obey, files, main)
-    others = asyncio.all_tasks() - {main}
-    tasks = {_name_of(task): task for task in others if not _waits_to_restart(task)}
+def _obey(files: Path) -> None:
+    asyncio.get_running_loop().call_later(0.1, _obey, files)
+    observed = (task for task in asyncio.all_tasks() if isinstance(task.get_coro(), _Observed))
+    tasks = {_name_of(task): task for task in observed if not _waits_to_restart(task)}
     tasks.pop(None, None)
 
     strike = files.with_suffix(".strike")
     order = strike.read_text() if strike.exists() else ""
     error_name, _, task_name = order.partition(" ")
     victim = tasks.get(task_name)
-    awaited = victim._fut_waiter if victim else None
+    awaited = victim.get_coro().awaited if victim else None
     if type(awaited) is asyncio.Future and not awaited.done():
         strike.unlink()
         # A RuntimeError out of aiormq means a closed socket, and is rightly not logged as a bug.
@@ -82,7 +108,8 @@ def install(process: type, role: str) -> None:
     use = PersistentLink._use
 
     async def obeying(*arguments: Any) -> Any:
-        _obey(files, asyncio.current_task())
+        asyncio.get_running_loop().set_task_factory(_observed_task)
+        _obey(files)
         return await run(*arguments)
 
     def use_or_fail(link: PersistentLink, *arguments: Any) -> Any:

@@ -27,13 +27,24 @@ class Socket(asyncio.Transport):
         return self.aborted > 0
 
 
+class Reader(asyncio.StreamReader):
+    """aiormq's reader, which keeps what it is fed for the test."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.fed = b""
+
+    def feed_data(self, data: bytes) -> None:
+        self.fed += data
+
+
 class Ends:
     """A connected `FrameProtocol`, with the callbacks that it made and its output for aiormq."""
 
     def __init__(self) -> None:
         self.now = 50.0
         self.told: list[Any] = []
-        self.reader = asyncio.StreamReader()
+        self.reader = Reader()
         self.socket = Socket()
         self.protocol = FrameProtocol(
             self.reader,
@@ -48,8 +59,7 @@ class Ends:
 
     def read(self) -> bytes:
         """Return the bytes that were passed to aiormq since the last call."""
-        found = bytes(self.reader._buffer)  # type: ignore[attr-defined]
-        self.reader._buffer.clear()  # type: ignore[attr-defined]
+        found, self.reader.fed = self.reader.fed, b""
         return found
 
 

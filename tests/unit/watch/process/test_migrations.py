@@ -17,7 +17,6 @@ from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from storage.migrations import Migrations
 from tests.stored import STORED, sql
-from tests.support.seeds import chance
 from tests.unit.watch.making import event, waiting_ids
 from watch.process.run import Watch
 from watch.process.store import ASIDE, open_store
@@ -74,54 +73,48 @@ def test_an_old_file_is_migrated_whole(file, steps, monkeypatch):
         assert len(store.index.find({"acknowledged"}).events) == 2
 
 
-def die_at(moment):
-    """Make this process kill itself at an instruction of SQLite, counted from the first step."""
-    instructions = count()
+def die_before(moment):
+    """Make this process kill itself before a statement of the migration, counted from 0."""
+    statements = count()
     apply = Migrations.apply
 
-    def count_down():
-        if next(instructions) == moment:
+    def count_down(_statement):
+        if next(statements) == moment:
             os.kill(os.getpid(), signal.SIGKILL)
 
     def apply_and_die(migrations, database):
         if migrations is MIGRATIONS:
             # With so small a cache, the unfinished transaction reaches the disk.
             database.execute("PRAGMA cache_size = 1")
-            database.set_progress_handler(count_down, 1)
+            database.set_trace_callback(count_down)
         apply(migrations, database)
+        database.set_trace_callback(None)
 
     Migrations.apply = apply_and_die
 
 
-def start_and_die_at(file, moments):
-    """Start a watch on a copy of the file for each moment, and kill it there."""
-    for moment in moments:
-        copy = Path(shutil.copy(file, f"{file}-{moment}"))
-        if pid := os.fork():
-            assert os.waitpid(pid, 0)[1] == signal.SIGKILL
-        else:
-            die_at(moment)
+def kill_before_each_statement(file, folder):
+    """Start a watch on one copy of the file after another, and kill each a statement later."""
+    for moment in count():
+        copy = Path(shutil.copy(file, folder / f"{moment}.killed"))
+        if not (pid := os.fork()):
+            die_before(moment)
             start_watch(copy)
             os._exit(0)
-
-
-def instructions_of_migration(file, folder):
-    instructions = count()
-    with closing(sqlite3.connect(shutil.copy(file, folder / "counted"))) as database:
-        database.execute("SELECT * FROM position").fetchall()  # this reads the schema
-        database.set_progress_handler(lambda: next(instructions) < 0, 1)
-        MIGRATIONS.apply(database)
-    return next(instructions)
+        status = os.waitpid(pid, 0)[1]
+        if status == 0:
+            return
+        assert status == signal.SIGKILL
 
 
 def test_a_watch_that_is_killed_during_a_migration_starts_again_with_all_its_rows(file, tmp_path):
     write_old_file(file, 1)
     columns = columns_of(file)
     before = rows_of(file, columns)
-    moments = chance("kills").sample(range(instructions_of_migration(file, tmp_path)), 20)
-    assert in_a_process(start_and_die_at, file, moments) == 0
-    for moment in moments:
-        copy = Path(f"{file}-{moment}")
+    assert in_a_process(kill_before_each_statement, file, tmp_path) == 0
+    copies = list(tmp_path.glob("*.killed"))
+    assert len(copies) > len(MIGRATIONS.steps)
+    for copy in copies:
         start_watch(copy)
         assert rows_of(copy, columns) == before
     assert not list(tmp_path.glob(f"*{ASIDE}"))

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from router.core.protocol.reference import Reference
 from router.observe.events import MessageEvent
 from tests.support import seeds
+from tests.support.query_plans import lookups_of
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.process.store import Store
 from watch.state import State, statuses
@@ -235,44 +236,24 @@ def test_overdue_tracking_and_the_trace_command_agree_on_whether_a_message_is_un
         assert (waiting_ids(store) == ["1"]) == (state is State.DELIVERED)
 
 
-def test_storing_an_event_is_not_slower_when_its_id_was_sent_to_many_recipients(
+def test_storing_an_event_is_not_slower_when_many_recipients_or_senders_share_its_id(
     store: Store,
 ) -> None:
-    """The test counts steps of SQLite's virtual machine, which do not depend on the load."""
-
-    def cost(identifier: str) -> int:
-        steps = []
-        store.database.set_progress_handler(lambda: steps.append(1), 1)
+    with lookups_of(store.database) as lookups:
         hostile = answer(
-            identifier, kind="Error", sender=HUB.id, client=HUB.id, recipient="fr.health.other"
+            "1", kind="Error", sender=HUB.id, client=HUB.id, recipient="fr.health.other"
         )
-        refused = event(identifier, action="refused", recipient="")
-        store.waiting.take(
-            [event(identifier, **TO_PARTNER), hostile, refused, answer(identifier)], 0.0
-        )
-        return len(steps)
-
-    take(
-        store,
-        *(
-            event("same", **TO_PARTNER | {"recipient": f"fr.fire.r{number}"})
-            for number in range(2000)
-        ),
-    )
-    assert cost("same") <= 1.2 * cost("fresh")
-
-
-def test_storing_an_event_is_not_slower_when_many_senders_used_its_id(store: Store) -> None:
-    def cost(identifier: str) -> int:
-        steps = []
-        store.database.set_progress_handler(lambda: steps.append(1), 1)
-        store.waiting.take(
-            [event(identifier), event(identifier, action="refused"), answer(identifier)], 0.0
-        )
-        return len(steps)
-
-    take(store, *(event("same", sender=f"fr.fire.s{number}") for number in range(2000)))
-    assert cost("same") <= 1.2 * cost("fresh")
+        refused = event("1", action="refused", recipient="")
+        store.waiting.take([event("1", **TO_PARTNER), hostile, refused, answer("1")], 0.0)
+        store.waiting.take([event("2"), event("2", action="refused"), answer("2")], 0.0)
+    assert {"waiting", "ended"} <= {lookup.table for lookup in lookups}
+    for lookup in lookups:
+        has_sender = not lookup.columns.isdisjoint({"sender", "client"})
+        has_recipient = not lookup.columns.isdisjoint({"recipient", "reader"})
+        if lookup.table == "failure":
+            assert has_recipient, lookup
+        elif lookup.columns != {"rowid"}:
+            assert "key" in lookup.columns and has_sender and has_recipient, lookup
 
 
 def test_an_acknowledgement_sent_to_a_partner_hub_stops_overdue_tracking_for_the_original_sender(

@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.observe.events import MessageEvent
+from tests.support.query_plans import lookups_of
 from tests.support.sandbox_events import RECIPIENT, SENDER, line
 from watch.state import State
 from web.sandbox.messages import retention
@@ -520,26 +521,24 @@ def test_a_refusal_that_was_corrected_or_is_another_clients_is_no_namesake(
 
 def test_a_clients_lists_skip_the_messages_of_other_clients(tmp_path: Path) -> None:
     file = tmp_path / "history"
-    others = 1000
     with closing(MessageStore(file)) as message_store:
-        message_store.take(line(f"{SENDER}_{number}", "forwarded") for number in range(others))
+        message_store.take(line(f"{SENDER}_{number}", "forwarded") for number in range(1000))
         message_store.keep_body(
             replace(written("own", 1.0, STRANGER), case_id="c"), STRANGER, b"{}"
         )
     with closing(sqlite3.connect(file)) as database:
         lists = MessageLists(database)
-        # Newer SQLite also counts the steps of preparing a statement, which it does only once.
-        lists.case_messages("v", STRANGER, "c")
-        lists.by_software("v", STRANGER)
-        steps: list[None] = []
-        database.set_progress_handler(lambda: steps.append(None), 1)
+        with lookups_of(database) as lookups:
+            assert [each.id for each in lists.case_messages("v", STRANGER, "c")] == ["own"]
+            assert not lists.by_software("v", STRANGER).has_sent
+        keys = {"rowid", "id", "publisher", "client"}
+        assert lookups and all(lookup.columns & keys for lookup in lookups), lookups
 
-        assert [each.id for each in lists.case_messages("v", STRANGER, "c")] == ["own"]
-        assert not lists.by_software("v", STRANGER).has_sent
-        assert len(steps) < others
-
-        assert [each.id for each in lists.messages("v", STRANGER)] == ["own"]
-        assert len(steps) < 12 * others, "it walks the index of times, and reads no other row"
+        with lookups_of(database) as lookups:
+            assert [each.id for each in lists.messages("v", STRANGER, before=1e12)] == ["own"]
+        # It walks the index of times, and reads only the rows that it has found for the client.
+        assert [each.index for each in lookups if not each.columns & keys] == ["message_at"]
+        assert {"message_publisher", "arrival_client"} <= {each.index for each in lookups}
 
 
 def test_each_message_of_one_id_has_its_own_name_and_its_own_copies(
