@@ -84,8 +84,11 @@ MONITORING: Final = Need(
 )
 BROWSER: Final = Need(
     "the browser Chromium or Python's module seccomp",
-    "chromium python3-seccomp",
-    lambda: _has("chromium") and any(Path("/usr/lib/python3/dist-packages").glob("seccomp.*")),
+    "chromium-headless-shell python3-seccomp",
+    lambda: (
+        _has("chromium-headless-shell")
+        and any(Path("/usr/lib/python3/dist-packages").glob("seccomp.*"))
+    ),
 )
 PDF_READER: Final = Need(
     "the commands pdfinfo and pdftotext", "poppler-utils", lambda: _has("pdfinfo", "pdftotext")

@@ -15,10 +15,13 @@ import sys
 
 import seccomp
 
+PROGRAM = "chromium-headless-shell"
+"""The whole browser also draws its own toolbars, which triples the cost of opening a window."""
+
 if __name__ == "__main__":
     family = seccomp.Arg(0, seccomp.EQ, socket.AF_NETLINK)
     protocol = seccomp.Arg(2, seccomp.EQ, socket.NETLINK_ROUTE)
     system_calls = seccomp.SyscallFilter(seccomp.ALLOW)
     system_calls.add_rule(seccomp.ERRNO(errno.EAFNOSUPPORT), "socket", family, protocol)
     system_calls.load()
-    os.execvp("chromium", ["chromium", *sys.argv[1:]])
+    os.execvp(PROGRAM, [PROGRAM, *sys.argv[1:]])
