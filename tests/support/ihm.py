@@ -132,7 +132,7 @@ def running_site(
     with Hub(
         cluster, folder, clients, vhost=vhost, ihm={"vhosts": vhosts, "robots": robots}, **more
     ) as hub:
-        hub.apply()
+        hub.bench.apply()
         hub.start()
         made = Site(hub)
         try:

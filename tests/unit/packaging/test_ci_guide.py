@@ -76,6 +76,8 @@ def test_the_job_passes_with_the_kits_client_and_generates_types(wheel, tmp_path
 def test_the_job_fails_with_a_client_that_never_reconnects(wheel, tmp_path):
     software, job, _ = blocks(ENGLISH)
     spoil = """sed -i 's/^        time.sleep(pause .*/        return/' "$kit/client.py"\n"""
+    # Each step that the dead client fails waits for its whole timeout, by default a minute.
+    job = job.replace("hubex recette run ", "hubex recette run --timeout 20 ")
     code, output = run_job(tmp_path, wheel, job, software.replace("exec ", f"{spoil}exec "))
     assert code == 1, output
     failed = failed_steps(tmp_path)

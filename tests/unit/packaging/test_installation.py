@@ -24,7 +24,7 @@ def test_the_wheel_runs_the_demo_without_the_locks(wheel, tmp_path):
     programs, empty = tmp_path / "venv" / "bin", tmp_path / "empty"
     empty.mkdir()
     venv.create(programs.parent, with_pip=True)
-    run(programs / "pip", "install", "--quiet", wheel, cwd=empty)
+    run(programs / "pip", "install", "--quiet", "--no-compile", wheel, cwd=empty)
     demo = programs / "hubex", "demo", "--once", "--root", tmp_path / "root"
     said = run(*demo, cwd=empty, LANG="C.UTF-8", LANGUAGE="en", PYTHONTZPATH="")
     assert "All ten steps" in said
