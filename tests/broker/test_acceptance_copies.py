@@ -13,6 +13,8 @@ from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import encoded, message
 from tests.support.party import is_marked
 
+pytestmark = pytest.mark.ci
+
 pytest_plugins = ("tests.support.acceptance",)
 
 

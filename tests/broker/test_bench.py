@@ -3,8 +3,6 @@ figures are of that."""
 
 from pathlib import Path
 
-import pytest
-
 from bench.accounting.latency import REPORT
 from bench.private_hub.rounds import Bench
 from bench.private_hub.scaling import measure_scaling
@@ -14,8 +12,6 @@ from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
 from tests.support.bench_load import is_in_order
 from tests.support.scale import Scale
-
-pytestmark = pytest.mark.long
 
 MESSAGES = 1500
 

@@ -151,7 +151,6 @@ def test_clients_add_creates_the_client_and_is_idempotent(site: Site) -> None:
     assert (site.directory.read_bytes(), site.directory.stat().st_ino) == (before, inode)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("vhosts", [VHOSTS])
 def test_adding_a_client_to_a_vhost_keeps_its_other_vhosts_and_prints_them_all(site: Site) -> None:
     site.done("topology", "apply")

@@ -29,8 +29,6 @@ from tests.support.party import Party, error_of, is_marked
 from tests.support.tester import log_in_as_tester
 from tests.support.tls import secret_of
 
-pytestmark = pytest.mark.long
-
 ONE, TWO = "cut", "cut/two"
 VHOSTS = (ONE, TWO)
 NEIGHBOUR, OTHER, WITNESS = (Client(f"fr.health.cut.{name}") for name in ("a", "b", "witness"))

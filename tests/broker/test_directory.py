@@ -12,6 +12,8 @@ from tests.support.hub import A2, FENCE, A, B, Hub, S, removed_afterwards, wait_
 from tests.support.messages import inner
 from tests.support.party import Party
 
+pytestmark = pytest.mark.ci
+
 CLIENTS = (
     Client(A, groups=("training",)),
     Client(A2),

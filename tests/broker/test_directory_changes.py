@@ -252,7 +252,6 @@ def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clien
     assert site.api.get("permissions") == rights
 
 
-@pytest.mark.long
 def test_clients_block_adopts_the_broker_of_an_older_release_and_blocks_the_client(
     site: Site,
 ) -> None:
@@ -262,7 +261,6 @@ def test_clients_block_adopts_the_broker_of_an_older_release_and_blocks_the_clie
     assert site.version().content.clients[0].blocked and is_new(site)
 
 
-@pytest.mark.long
 def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_apply(
     site: Site,
 ) -> None:
@@ -318,7 +316,6 @@ def test_topology_apply_restores_the_directory_if_its_stream_or_its_backup_copy_
     assert site.done("topology", "apply") == ["nothing to change"]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_there", [True, False], ids=["empty", "deleted"])
 def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, is_there: bool

@@ -151,7 +151,6 @@ def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(
     assert not in_force(site, A).blocked and site.rights("login") != rights
 
 
-@pytest.mark.long
 def test_a_client_with_reports_disabled_can_move_vhost_without_an_info_consumer(
     site: Site, cluster: LocalCluster
 ) -> None:

@@ -211,7 +211,6 @@ def test_a_reader_that_sets_no_prefetch_is_given_only_100_positions(hub: Hub) ->
     wait_for_ready(hub, 200)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("by_nack", (False, True))
 def test_a_message_requeued_in_a_loop_delays_no_other_client_and_is_reported_at_its_expiry(
     hub: Hub, by_nack: bool
@@ -231,7 +230,6 @@ def test_a_message_requeued_in_a_loop_delays_no_other_client_and_is_reported_at_
 
 
 @needs_4_3
-@pytest.mark.long
 def test_delayed_messages_use_up_the_quota_of_their_sender_and_of_no_other(hub: Hub) -> None:
     fleet, samu, room = map(hub.party, (FLEET, SAMU, ROOM))
 
@@ -250,7 +248,6 @@ def test_delayed_messages_use_up_the_quota_of_their_sender_and_of_no_other(hub: 
 
 
 @needs_4_3
-@pytest.mark.long
 def test_a_report_for_an_inbox_that_is_full_of_delayed_messages_is_logged_as_undeliverable(
     hub: Hub,
 ) -> None:
@@ -276,7 +273,6 @@ def nack_and_disconnect(hub: Hub) -> None:
 
 
 @needs_4_3
-@pytest.mark.long
 def test_a_removal_keeps_a_client_that_has_just_nacked_a_case_unless_it_is_forced(hub: Hub) -> None:
     send_cases(hub, 1)
     nack_and_disconnect(hub)
@@ -290,7 +286,6 @@ def test_a_removal_keeps_a_client_that_has_just_nacked_a_case_unless_it_is_force
 
 
 @needs_4_3
-@pytest.mark.long
 def test_a_move_counts_the_delayed_case_in_the_old_inbox(make_hub: Callable[..., Hub]) -> None:
     new_vhost = "failing-readers-new"
     others = [{"name": new_vhost, "pack": "v3"}]

@@ -124,7 +124,6 @@ def test_with_a_wrong_password_the_hub_stays_alive_says_why_and_does_not_show_th
     assert secret not in one_line(hub, "topology", "apply")
 
 
-@pytest.mark.long
 def test_the_hub_waits_for_a_broker_that_is_down_at_startup(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
@@ -320,7 +319,7 @@ def ends(hub: Hub, recipient: Party, sender: Party, sent: int) -> dict[str, int]
 
 @pytest.mark.parametrize(
     "signals",
-    [pytest.param(1, id="drain"), pytest.param(2, id="close-at-once", marks=pytest.mark.long)],
+    [pytest.param(1, id="drain"), pytest.param(2, id="close-at-once")],
 )
 def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
     cluster: LocalCluster, tmp_path: Path, signals: int

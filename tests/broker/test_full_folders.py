@@ -15,8 +15,6 @@ from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, A, Hub, S, wait_until
 from tests.support.needs import need_mounts
 
-pytestmark = pytest.mark.long
-
 SMALL = (
     'for folder in /dev/shm /var/tmp "$TMPDIR"; do mount -t tmpfs -o {} tmpfs "$folder" || exit; '
     "done"

@@ -152,7 +152,6 @@ def test_a_load_test_passes_and_leaves_real_clients_and_the_watch_alone(
     assert "acknowledged (" in command(hub, f"trace {first_case['distribution_id']}")
 
 
-@pytest.mark.long
 @pytest.mark.needs(MONITORING)
 def test_real_cases_are_on_time_and_nobody_is_paged_at_half_the_rate_that_held(
     hub: Hub, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory
@@ -208,8 +207,8 @@ def test_a_hub_that_drops_duplicates_and_reorders_fails_the_load_test(
     "fault",
     [
         "broker gone",
-        pytest.param("broker silent", marks=pytest.mark.long),
-        pytest.param("router gone", marks=pytest.mark.long),
+        "broker silent",
+        "router gone",
     ],
 )
 def test_a_hub_that_stops_serving_in_the_last_step_fails_the_load_test(
@@ -231,7 +230,6 @@ def test_a_hub_that_stops_serving_in_the_last_step_fails_the_load_test(
     assert result.unserved_clients == 6 and "could not be reached" in result.verdict
 
 
-@pytest.mark.long
 def test_a_hub_that_misses_the_last_step_and_serves_again_after_it_passes_the_load_test(
     hub: Hub, line: Relay, tmp_path: Path
 ) -> None:
@@ -262,7 +260,6 @@ def test_a_load_test_that_has_found_its_clients_still_yields_to_another_run_that
     assert not list(tmp_path.glob("*.read")), "its recipients have taken nothing"
 
 
-@pytest.mark.long
 def test_a_dropped_message_is_called_lost_after_the_time_of_all_retries(
     hub: Hub, tmp_path: Path
 ) -> None:
@@ -272,7 +269,6 @@ def test_a_dropped_message_is_called_lost_after_the_time_of_all_retries(
     assert result.ledger.lost and not result.not_arrived
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "vhosts", "words"),
     [
@@ -292,7 +288,6 @@ def test_a_load_test_that_cannot_start_says_why_in_one_line(
     assert running.returncode == 2 and words in line
 
 
-@pytest.mark.long
 def test_a_load_test_starts_when_its_probes_arrive_before_their_confirms_are_counted(
     hub: Hub, tmp_path: Path
 ) -> None:
@@ -302,7 +297,6 @@ def test_a_load_test_starts_when_its_probes_arrive_before_their_confirms_are_cou
         assert result_of(running, tmp_path, 0).steps[0].arrived == 50
 
 
-@pytest.mark.long
 def test_an_interrupted_load_test_gives_its_result_and_does_not_count_in_the_next(
     hub: Hub, tmp_path: Path
 ) -> None:
@@ -323,7 +317,6 @@ def test_an_interrupted_load_test_gives_its_result_and_does_not_count_in_the_nex
         assert result_of(running, tmp_path, 0).steps[0].arrived == 50
 
 
-@pytest.mark.long
 def test_a_load_test_reconnects_when_its_connections_are_closed(hub: Hub, tmp_path: Path) -> None:
     hub.start()
     with bench(hub, tmp_path, f"--rate 50 --seconds 6 {PATIENT}") as running:
@@ -332,7 +325,6 @@ def test_a_load_test_reconnects_when_its_connections_are_closed(hub: Hub, tmp_pa
         assert result_of(running, tmp_path, 0).steps[0].arrived == 300
 
 
-@pytest.mark.long
 def test_a_generator_that_stands_still_is_named_as_the_bound(hub: Hub, tmp_path: Path) -> None:
     hub.start()
     with bench(hub, tmp_path, "--rate 50,100 --seconds 8") as running:
@@ -345,7 +337,6 @@ def test_a_generator_that_stands_still_is_named_as_the_bound(hub: Hub, tmp_path:
     assert [step.bound for step in result.steps] == [Bottleneck.GENERATOR]
 
 
-@pytest.mark.long
 def test_the_benchs_clients_are_removed_and_added_again_with_one_command_each(hub: Hub) -> None:
     command(hub, "clients remove --bench")
     listed = command(hub, "clients list")

@@ -29,10 +29,7 @@ from tests.support.waiting import wait_until
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
-pytestmark = [
-    needs_monitoring,
-    pytest.mark.long,
-]
+pytestmark = needs_monitoring
 
 SENDER, ABSENT, FLOODER, FLOODED, FULL, UNSERVED, LAST = (
     Client(f"fr.health.{name}")

@@ -39,6 +39,7 @@ def test_a_random_simulation_with_a_fixed_seed_keeps_the_delivery_invariants(
     explore(make_world(), STORY_SEED, tour=False)
 
 
+@pytest.mark.ci
 def test_multi_message_acknowledgements_work_and_a_one_way_sharing_rule_survives_a_power_cut(
     make_world: MakeWorld,
 ) -> None:
@@ -91,7 +92,6 @@ def draw_seeds() -> Iterator[int]:
         yield secrets.randbelow(10**6)
 
 
-@pytest.mark.long
 def test_simulations_with_other_seeds_keep_the_delivery_invariants(
     make_world: MakeWorld,
     pytestconfig: pytest.Config,
@@ -116,7 +116,6 @@ def test_simulations_with_other_seeds_keep_the_delivery_invariants(
 # ---- controls ------------------------------------------------------------------------------------
 
 
-@pytest.mark.long
 def test_the_fixed_simulation_detects_an_injected_routing_bug_and_names_its_seed(
     make_world: MakeWorld,
 ) -> None:
@@ -142,7 +141,6 @@ WRONG_ROUTES = {
 """For each sabotage, a message that shows it and the invariant that it breaks."""
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("sabotage", WRONG_ROUTES)
 def test_model_checker_detects_a_reintroduced_hub_bug(make_world: MakeWorld, sabotage: str) -> None:
     message, invariant = WRONG_ROUTES[sabotage]

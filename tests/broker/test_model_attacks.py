@@ -30,7 +30,6 @@ from tests.support.model.world import NOTHING_WAITS, SERVED, SET_ASIDE, MakeWorl
 from tests.support.needs import RABBITMQ_4_3
 
 pytest_plugins = ("tests.support.model.fixtures",)
-pytestmark = pytest.mark.long
 
 NEIGHBOURS = (
     *(Message(client, vhost, E, "RS-DR") for client, vhost in ((B, "v3"), (C, "v3"), (A, "v2"))),

@@ -14,7 +14,6 @@ from tests.support.sabotage.watch import FAULTS
 from tests.support.waiting import wait_until
 
 pytest_plugins = ("tests.support.model.fixtures",)
-pytestmark = pytest.mark.long
 
 
 def play_silences(world: World) -> None:

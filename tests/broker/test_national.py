@@ -26,6 +26,8 @@ from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 from validators import load_pack
 
+pytestmark = pytest.mark.ci
+
 OLD, MIDDLE, NEW, DIRECT = (f"fr.health.samu{number}" for number in ("010", "020", "76A", "040"))
 SEVERAL, WARY, PLATFORM = "fr.health.samu050", "fr.health.samu060", "fr.health.region"
 SDIS, LISTED_SDIS = "fr.fire.nexsis.sdisZ", "fr.fire.sdis-01"

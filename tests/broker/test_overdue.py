@@ -60,6 +60,7 @@ def watch(hub: Hub) -> Iterator[Watch]:
     print(hub.tail())
 
 
+@pytest.mark.ci
 def test_a_sender_gets_one_warning_with_the_correct_reason_for_each_unacknowledged_case(
     hub: Hub, watch: Watch
 ) -> None:
@@ -143,7 +144,6 @@ def test_a_sender_gets_one_warning_with_the_correct_reason_for_each_unacknowledg
     assert hub.events("notice", level="error") == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("away", ("router", "watch"))
 def test_the_sender_gets_no_overdue_notice_while_the_acknowledgement_is_queued_in_the_hub(
     hub: Hub, watch: Watch, away: str

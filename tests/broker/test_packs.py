@@ -101,7 +101,7 @@ def test_model_packs_are_replaced_under_load_and_a_broken_set_is_rejected(
         assert hub.waiting() == {}
 
 
-@pytest.mark.parametrize("pack", ["v1", pytest.param("v2", marks=pytest.mark.long)])
+@pytest.mark.parametrize("pack", ["v1", "v2"])
 def test_an_older_model_pack_reads_and_writes_xml_in_its_own_namespace(
     cluster: LocalCluster, tmp_path: Path, pack: str
 ) -> None:

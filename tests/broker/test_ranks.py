@@ -2,8 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client
 from tests.support.hub import A2, A, Hub, wait_until
@@ -21,7 +19,6 @@ def consumers_of(hub: Hub) -> int:
     )
 
 
-@pytest.mark.long
 def test_workers_without_management_api_access_eventually_subscribe_to_all_queues(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:

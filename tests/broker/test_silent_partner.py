@@ -58,7 +58,6 @@ def test_one_apply_moves_a_link_away_from_a_silent_host_and_the_held_case_crosse
     assert "nothing to change" in hub.apply()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("stop", (signal.SIGINT, signal.SIGTERM), ids=("Ctrl-C", "SIGTERM"))
 def test_an_interrupted_apply_names_the_cure_which_brings_the_link_back(
     hub: Hub, old_host: Relay, stop: signal.Signals

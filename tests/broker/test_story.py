@@ -8,8 +8,6 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from demo.play import joined
 from demo.script import PATIENT_NAME, ControlRoom
 from demo.story import Actor, play_story
@@ -74,7 +72,6 @@ def check_facts(arrived: list[bytes], opened_by: ControlRoom, generation: str) -
     assert [PATIENT_NAME.encode() in each for each in arrived] == [False] * 9 + [True]
 
 
-@pytest.mark.long
 def test_ambulance_and_fire_services_handle_a_whole_incident_in_each_direction_and_format(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:

@@ -91,13 +91,7 @@ def own_site(tmp_path: Path) -> Iterator[Site]:
 # ---- clocks --------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    ("router", "watch"),
-    [
-        (1, -1),
-        *(pytest.param(*hours, marks=pytest.mark.long) for hours in ((-1, 1), (1, 1), (-1, -1))),
-    ],
-)
+@pytest.mark.parametrize(("router", "watch"), [(1, -1), (-1, 1), (1, 1), (-1, -1)])
 def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(
     site: Site, router: int, watch: int
 ) -> None:
@@ -149,10 +143,7 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 }
 
 
-@pytest.mark.parametrize(
-    "damage",
-    [each if "later" in each else pytest.param(each, marks=pytest.mark.long) for each in DAMAGES],
-)
+@pytest.mark.parametrize("damage", DAMAGES)
 def test_a_delivery_watch_with_a_damaged_database_sends_due_warnings_and_repeats_none(
     site: Site, damage: str
 ) -> None:
@@ -169,7 +160,6 @@ def test_a_delivery_watch_with_a_damaged_database_sends_due_warnings_and_repeats
     wait_until("health has the watch", lambda: health_of(site.hub, "watch") == "UP")
 
 
-@pytest.mark.long
 def test_a_running_delivery_watch_rebuilds_its_database_after_the_file_is_deleted(
     site: Site,
 ) -> None:
@@ -252,7 +242,6 @@ def test_after_the_loss_of_all_vhosts_each_unacknowledged_emergency_case_is_repo
     lose_and_check(site, delete_vhosts)
 
 
-@pytest.mark.long
 @pytest.mark.needs(RABBITMQ)
 def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_emergency_case_is_reported(
     own_site: Site,

@@ -20,6 +20,8 @@ from web.shared.access import VALID_SECONDS, Access
 from web.shared.failures import log_failure
 from web.shared.parties import Parties
 
+pytestmark = pytest.mark.ci
+
 
 def read_to_end(stream: HTTPResponse) -> bytes:
     """Read a stream to its end. Fail if it goes on, since pings would block a read for ever."""

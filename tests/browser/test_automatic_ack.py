@@ -77,6 +77,7 @@ def assert_failed(report, inbox):
     assert f"{inbox} with automatic acknowledgement" in fault and "basic.ack" in fault
 
 
+@pytest.mark.ci
 def test_a_subscription_with_automatic_acknowledgement_is_a_fault_on_both_pages(site, browser):
     vendor = Vendor(site, SUBSCRIBES)
     for kind in ("message", "ack", "info"):

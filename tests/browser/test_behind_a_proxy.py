@@ -138,6 +138,7 @@ def test_an_invitation_leads_once_to_the_page_that_was_asked_for(
     assert accept_in_another_tab(page, config, EDITOR).url.endswith("/demarrer")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("asked", [MESSAGE, SEARCH])
 def test_an_invitation_does_not_lead_to_a_page_that_its_guest_may_not_see(
     page: Page, config: Config, url: str, asked: str
@@ -146,6 +147,7 @@ def test_an_invitation_does_not_lead_to_a_page_that_its_guest_may_not_see(
     assert accept_in_another_tab(page, config, OTHER).url == f"{url}/c/{OTHER}/demarrer"
 
 
+@pytest.mark.ci
 def test_the_link_on_a_report_confirms_it_without_a_login(
     page: Page, config: Config, url: str
 ) -> None:

@@ -85,7 +85,6 @@ def test_a_page_learns_the_names_of_a_thousand_parties_at_once(page: Page) -> No
     assert shown == ids, "the directory lacks them, and only the server knows that"
 
 
-@pytest.mark.long
 def test_the_web_ui_names_an_ambulance_service_by_its_configured_name_or_by_its_district(
     site: Site, page: Page
 ) -> None:
@@ -249,7 +248,6 @@ def test_a_refused_resend_of_an_acknowledged_message_is_flagged_and_leaves_the_c
     expect(page.locator(".case")).to_contain_text("P2")
 
 
-@pytest.mark.long
 def test_a_case_cancelled_towards_one_partner_stays_open_towards_the_other(
     site: Site, page: Page
 ) -> None:
@@ -269,7 +267,6 @@ def test_a_case_cancelled_towards_one_partner_stays_open_towards_the_other(
     look(page, "case-cancelled", "light")
 
 
-@pytest.mark.long
 def test_a_request_whose_answer_the_page_cannot_read_is_shown_as_unknown_and_not_as_unanswered(
     site: Site, page: Page
 ) -> None:
@@ -291,7 +288,6 @@ def test_a_request_whose_answer_the_page_cannot_read_is_shown_as_unknown_and_not
         guest.ask(f"/api/c/{OWN}/player", b"page")
 
 
-@pytest.mark.long
 def test_a_partly_delivered_vehicle_list_is_shown_as_partial_and_leaves_the_vehicles_unknown(
     site: Site, page: Page
 ) -> None:
@@ -311,7 +307,6 @@ def test_a_partly_delivered_vehicle_list_is_shown_as_partial_and_leaves_the_vehi
     assert (state["vehicles"], state["unknown_parts"]) == ([], ["vehicles"])
 
 
-@pytest.mark.long
 def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_stays_green(
     site: Site, page: Page
 ) -> None:
@@ -358,7 +353,6 @@ def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_overall_status_
     expect(operator.locator("#search .badge.overdue")).to_have_count(0)
 
 
-@pytest.mark.long
 def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, page: Page) -> None:
     for body in (b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]'):
         page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
@@ -366,7 +360,6 @@ def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, pa
         expect(page.locator(".reading pre")).to_have_text(body.decode())
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}']
 )
@@ -437,7 +430,6 @@ def test_a_message_is_shown_before_and_after_conversion_only_to_a_user_of_both_i
     assert (stranger["messages"], stranger["state"]["id"]) == ([], "")
 
 
-@pytest.mark.long
 def test_the_web_form_links_each_note_to_the_patient_in_whose_section_it_is_written(
     site: Site, page: Page
 ) -> None:
@@ -475,7 +467,6 @@ def test_the_web_form_links_each_note_to_the_patient_in_whose_section_it_is_writ
     expect(page.locator(".victim").get_by_label("Observation médicale")).to_have_value("Consciente")
 
 
-@pytest.mark.long
 def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_frozen(
     site: Site, page: Page
 ) -> None:

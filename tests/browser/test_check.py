@@ -55,6 +55,7 @@ def expect_verdict(page: Page, words: str) -> None:
     expect(page.locator(".form")).to_contain_text(words)
 
 
+@pytest.mark.ci
 def test_a_file_is_judged_by_its_bytes(page: Page, xml: str) -> None:
     for body, words in (
         (JSON.encode("cp1252"), "n'est pas en UTF-8"),

@@ -11,8 +11,6 @@ from tests.support.browser import SIDEWAYS, SIZES, serious_violations, window
 from tests.support.hub import CHECKOUT
 from tests.support.needs import SPHINX, need
 
-pytestmark = pytest.mark.long
-
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:

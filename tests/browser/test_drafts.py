@@ -19,8 +19,6 @@ from tests.support.waiting import wait_until
 from tests.unit.validators.support import pack
 from web.sandbox import stories
 
-pytestmark = pytest.mark.long
-
 
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:

@@ -37,7 +37,6 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         yield made
 
 
-@pytest.mark.long
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
     site: Site, browser: Browser, tmp_path: Path
 ) -> None:

@@ -17,8 +17,6 @@ from validators import load_pack
 from validators.documents import judge
 from web.sandbox import stories
 
-pytestmark = pytest.mark.long
-
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
 """The folder of published example bodies, which exists only on some machines."""

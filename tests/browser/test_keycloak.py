@@ -20,8 +20,6 @@ from tests.support.listening import free_port
 from tests.support.needs import installed
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
-
 VERSION: Final = "26.5.6"
 CACHE: Final = Path.home() / ".cache" / "hubex" / f"keycloak-{VERSION}"
 INSTALL: Final = f"""mkdir -p "$0" && cd "$0"

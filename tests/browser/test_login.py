@@ -102,6 +102,7 @@ def signed_with(**changes: Any) -> Forgery:
     return lambda claims: jwt.encode(HEADER, claims | changes, KEY)
 
 
+@pytest.mark.ci
 def test_an_operator_logs_in_and_out_through_an_openid_connect_provider(
     page: Page, pages: Site
 ) -> None:
@@ -144,6 +145,7 @@ def test_an_operator_session_lasts_eight_hours_and_can_be_revoked(page: Page, pa
     assert status_of_search(page, pages) == 401
 
 
+@pytest.mark.ci
 def test_login_without_the_operator_group_is_refused_and_another_account_can_be_tried(
     page: Page, pages: Site
 ) -> None:
@@ -208,6 +210,7 @@ FORGERIES: Final[list[tuple[Forgery, str, str, str]]] = [
 ]
 
 
+@pytest.mark.ci
 def test_a_forged_openid_connect_token_is_refused_and_audited(page: Page, pages: Site) -> None:
     log_in(page, pages, "paul")  # from now on the provider asks nothing
     expect(page.get_by_role("alert")).to_be_visible()
@@ -232,6 +235,7 @@ def test_login_accepts_the_operator_group_from_the_id_token(
     expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()
 
 
+@pytest.mark.ci
 def test_single_sign_on_refuses_a_wrong_state_parameter_a_late_callback_and_a_replayed_code(
     page: Page, pages: Site
 ) -> None:
@@ -277,6 +281,7 @@ def test_login_fails_when_the_provider_refuses_or_the_audit_log_is_unwritable(
         pages.audit.rmdir()
 
 
+@pytest.mark.ci
 def test_with_single_sign_on_an_invitation_grants_guest_access_but_not_operator_access(
     page: Page, pages: Site
 ) -> None:
@@ -327,7 +332,6 @@ def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
             ), origin
 
 
-@pytest.mark.long
 def test_the_login_page_says_when_the_identity_provider_is_down(
     browser: Browser, tmp_path: Path
 ) -> None:

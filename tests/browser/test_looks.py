@@ -26,8 +26,6 @@ from tests.support.ihm import (
 )
 from tests.support.scale import Scale
 
-pytestmark = pytest.mark.long
-
 FIRST_PAGE_BYTES: Final = 72 * 1024
 WRITING_BYTES: Final = 220 * 1024
 

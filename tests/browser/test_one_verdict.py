@@ -2,14 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from tests.support.hub import A, B
 from tests.support.ihm import Site
 from tests.support.saved_samples import errors_by_command, errors_by_page, saved_samples
 
 
-@pytest.mark.long
 def test_a_running_hub_delivers_exactly_the_samples_that_the_checks_call_valid(
     site: Site, tmp_path: Path
 ) -> None:

@@ -37,6 +37,7 @@ def field_time(at: float) -> str:
     return f"{datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H:%M}"
 
 
+@pytest.mark.ci
 def test_message_stages_and_states_are_shown_in_the_language_of_the_page(
     site: Site, page: Page
 ) -> None:

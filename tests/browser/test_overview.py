@@ -64,6 +64,7 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
             site.end()
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("address", ["/api/overview", "/api/overview/counters", "/api/operations"])
 def test_only_an_operator_can_read_the_overview_figures(production: Site, address: str) -> None:
     assert page(int(production.url.rpartition(":")[2]), address)[0] == 401
@@ -87,6 +88,7 @@ def first_screen_shows(tab: Page, selector: str, *texts: str) -> None:
         expect(tab.locator(selector)).to_be_in_viewport(ratio=1)
 
 
+@pytest.mark.ci
 def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
     production: Site, browser: Browser
 ) -> None:
@@ -142,7 +144,6 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
 
 
-@pytest.mark.long
 def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case(
     production: Site, browser: Browser
 ) -> None:
@@ -188,7 +189,6 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
         look(tab, "overview-two-vhosts", "light")
 
 
-@pytest.mark.long
 def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_queue(
     production: Site, browser: Browser
 ) -> None:
@@ -215,7 +215,6 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
         look(tab, "overview-lost", "light")
 
 
-@pytest.mark.long
 def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
     production: Site, browser: Browser
 ) -> None:
@@ -267,7 +266,6 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
         )
 
 
-@pytest.mark.long
 def test_the_overview_page_shows_a_broker_outage_as_one_row(
     production: Site, browser: Browser
 ) -> None:

@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
@@ -17,8 +16,6 @@ from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import A, B, Hub, wait_until
 from tests.support.ihm import Site
 from tests.support.pages import Guest
-
-pytestmark = pytest.mark.long
 
 
 @contextmanager

@@ -28,7 +28,6 @@ def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
-@pytest.mark.long
 def test_reply_and_resend_prefill_the_editor_from_the_original_message(
     site: Site, browser: Browser
 ) -> None:
@@ -59,6 +58,7 @@ def test_reply_and_resend_prefill_the_editor_from_the_original_message(
         assert identifier not in page.url
 
 
+@pytest.mark.ci
 def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(
     site: Site, browser: Browser
 ) -> None:
@@ -80,7 +80,6 @@ def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(
         expect(sdis.locator(".rows li .acknowledged").first).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_web_ui_sends_an_invalid_message_as_it_is_and_the_refusal_names_the_field(
     site: Site, browser: Browser
 ) -> None:
@@ -102,7 +101,6 @@ def test_the_web_ui_sends_an_invalid_message_as_it_is_and_the_refusal_names_the_
         expect(page.locator(".rows li")).to_have_count(1)
 
 
-@pytest.mark.long
 def test_invalid_json_in_the_editor_keeps_the_last_valid_form(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
@@ -120,7 +118,6 @@ def test_invalid_json_in_the_editor_keeps_the_last_valid_form(site: Site, browse
         expect(page.locator(".cm-content")).to_contain_text('"{')
 
 
-@pytest.mark.long
 def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(B, A))
@@ -141,7 +138,6 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
         expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-@pytest.mark.long
 def test_the_message_form_opens_for_a_blank_message_of_a_chosen_type_and_for_pasted_xml(
     site: Site, browser: Browser
 ) -> None:
@@ -167,7 +163,6 @@ def test_the_message_form_opens_for_a_blank_message_of_a_chosen_type_and_for_pas
         )
 
 
-@pytest.mark.long
 def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
     site: Site, browser: Browser
 ) -> None:
@@ -181,7 +176,6 @@ def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
         expect(page.get_by_role("alert")).to_have_text(f"Le message dépasse {limit} octets.")
 
 
-@pytest.mark.long
 def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_down(
     site: Site, browser: Browser
 ) -> None:
@@ -201,7 +195,6 @@ def test_the_web_ui_shows_message_states_as_unknown_while_the_delivery_watch_is_
         )
 
 
-@pytest.mark.long
 def test_the_message_form_finds_codes_and_fields_by_their_label(
     site: Site, browser: Browser
 ) -> None:
@@ -218,7 +211,6 @@ def test_the_message_form_finds_codes_and_fields_by_their_label(
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
 
 
-@pytest.mark.long
 def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(
     site: Site, browser: Browser
 ) -> None:
@@ -239,7 +231,6 @@ COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
 moment."""
 
 
-@pytest.mark.long
 def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(
     site: Site, browser: Browser
 ) -> None:
@@ -257,7 +248,6 @@ def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(
         expect(row(page, say(page, S, A))).to_be_visible()  # by now the page has read the refusal
 
 
-@pytest.mark.long
 def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_another_language(
     site: Site, browser: Browser
 ) -> None:
@@ -283,7 +273,6 @@ def test_the_message_list_can_be_filtered_by_case_searched_and_switched_to_anoth
         expect(page.get_by_role("link", name="Exchanges")).to_be_visible()
 
 
-@pytest.mark.long
 def test_downloading_the_kit_stops_the_web_ui_from_reading_the_inbox_until_the_user_switches_back(
     site: Site, browser: Browser
 ) -> None:
@@ -317,7 +306,6 @@ def test_downloading_the_kit_stops_the_web_ui_from_reading_the_inbox_until_the_u
             context.request.post(f"{site.url}/api/c/{A}/player", data="page")
 
 
-@pytest.mark.long
 def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browser: Browser) -> None:
     with window(
         browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE"
@@ -345,7 +333,6 @@ def hide(page: Page, hidden: bool) -> None:
     )
 
 
-@pytest.mark.long
 def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Browser) -> None:
     """Browsers allow six connections to a host, so a hidden page must close its event stream."""
     with window(browser) as context:
@@ -376,7 +363,6 @@ def test_a_malformed_url_shows_that_nothing_is_there(site: Site, browser: Browse
         expect(page.locator(".detail .empty button")).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_url_of_a_message_of_another_client_shows_the_not_found_page(
     site: Site, browser: Browser
 ) -> None:
@@ -386,7 +372,6 @@ def test_the_url_of_a_message_of_another_client_shows_the_not_found_page(
         expect(stranger.locator("main h2")).to_have_text("Cette page n'existe pas.")
 
 
-@pytest.mark.long
 def test_for_a_production_client_the_web_ui_shows_only_message_states_and_no_way_to_write(
     site: Site, browser: Browser
 ) -> None:
@@ -400,6 +385,7 @@ def test_for_a_production_client_the_web_ui_shows_only_message_states_and_no_way
         assert not page.get_by_text("Écrire").count()
 
 
+@pytest.mark.ci
 def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_completes(
     site: Site, browser: Browser
 ) -> None:
@@ -436,7 +422,6 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
         expect(accept(context, link).locator(".detail p.code")).to_have_text(sent["distributionID"])
 
 
-@pytest.mark.long
 def test_the_guest_navigation_has_five_sections_and_old_urls_lead_to_them(
     site: Site, browser: Browser
 ) -> None:
@@ -456,7 +441,6 @@ def test_the_guest_navigation_has_five_sections_and_old_urls_lead_to_them(
         page.wait_for_url(re.compile(f"/c/{A}"))
 
 
-@pytest.mark.long
 def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(
     site: Site, browser: Browser
 ) -> None:
@@ -474,7 +458,6 @@ def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(
         expect(page.locator(".checks")).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_web_ui_opens_the_newest_message_until_the_user_interacts_with_one(
     site: Site, browser: Browser
 ) -> None:
@@ -493,7 +476,6 @@ SEARCH = """() => {
 }"""
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_idle", [True, False], ids=["idle", "searching"])
 def test_the_open_page_of_a_revoked_user_asks_for_an_invitation(
     site: Site, browser: Browser, is_idle: bool
@@ -510,6 +492,7 @@ def test_the_open_page_of_a_revoked_user_asks_for_an_invitation(
         expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible()
 
 
+@pytest.mark.ci
 def test_a_guest_who_entered_by_an_invitation_can_log_out(site: Site, browser: Browser) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(A))

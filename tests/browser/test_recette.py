@@ -121,7 +121,6 @@ def results(site: Site, reports: Path) -> dict[str, tuple[int, str, dict[str, An
         return {client: ended(running, reports / client) for client, running in runs.items()}
 
 
-@pytest.mark.long
 def test_three_clients_pass_the_shipped_or_an_imported_acceptance_book_concurrently(
     results: dict[str, tuple[int, str, dict[str, Any]]],
 ) -> None:
@@ -205,7 +204,6 @@ def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
         )
 
 
-@pytest.mark.long
 def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     site: Site, tmp_path: Path
 ) -> None:
@@ -232,7 +230,6 @@ def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     assert code == 1 and all(path in said for path in made_wrong)
 
 
-@pytest.mark.long
 def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(
     site: Site, tmp_path: Path
 ) -> None:
@@ -309,6 +306,7 @@ def test_the_acceptance_report_discloses_an_uploaded_test_suite_and_steps_done_i
         )
 
 
+@pytest.mark.ci
 def test_an_acceptance_run_and_its_report_are_not_found_by_the_user_of_another_client(
     site: Site,
 ) -> None:
@@ -329,7 +327,6 @@ def test_an_acceptance_run_and_its_report_are_not_found_by_the_user_of_another_c
             assert error.code == 404
 
 
-@pytest.mark.long
 def test_a_request_overtakes_most_earlier_requests_of_another_user_for_huge_acceptance_books(
     site: Site,
 ) -> None:
@@ -352,6 +349,7 @@ def go_on(page: Page, button: str) -> None:
     expect(page.locator(".step h2")).to_be_focused()
 
 
+@pytest.mark.ci
 def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
     site: Site, browser: Browser
 ) -> None:
@@ -554,7 +552,6 @@ def test_contradictory_messages_fail_an_acceptance_run_and_a_public_page_confirm
         expect(page).to_have_title("Confirmation of a report")
 
 
-@pytest.mark.long
 def test_the_printed_report_of_an_unattended_run_fits_three_pages_and_says_no_screen_was_checked(
     browser: Browser, reports: Path, results: dict[str, tuple[int, str, dict[str, Any]]]
 ) -> None:

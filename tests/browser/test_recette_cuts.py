@@ -181,7 +181,6 @@ def test_a_client_that_drops_its_unsent_answers_at_the_cut_fails(hub: dict, tmp_
         assert api.ask(f"/runs/{run['id']}")["steps"][0]["cut"]["answered"] < 20
 
 
-@pytest.mark.long
 @pytest.mark.needs(JQ)
 @pytest.mark.parametrize("install", [python, node, java])
 def test_each_client_of_the_kit_passes_all_cases_with_a_cut_unattended(
@@ -196,7 +195,6 @@ def test_each_client_of_the_kit_passes_all_cases_with_a_cut_unattended(
     assert all("the hub has cut" in test.system_out for test in tests)
 
 
-@pytest.mark.long
 def test_the_simulated_vendor_passes_all_cases_with_a_cut(hub: dict, tmp_path: Path) -> None:
     client = hub["clients"][0]
     with started("recette", "play", "--client", client["id"], "--config", hub["config"]):
@@ -204,7 +202,6 @@ def test_the_simulated_vendor_passes_all_cases_with_a_cut(hub: dict, tmp_path: P
     assert code == 0 and len(tests) == 4
 
 
-@pytest.mark.long
 def test_a_step_that_is_started_over_during_its_cut_passes(hub: dict, tmp_path: Path) -> None:
     client = hub["clients"][0]
     api = remote(hub, client)
@@ -218,7 +215,6 @@ def test_a_step_that_is_started_over_during_its_cut_passes(hub: dict, tmp_path: 
     assert (step["number"], len(step["message_ids"]), step["cut"]["answered"]) == (2, 20, 20)
 
 
-@pytest.mark.long
 def test_no_case_with_a_cut_is_offered_once_another_client_shares_the_login(hub: dict) -> None:
     client = hub["clients"][2]
     sharing = "fr.fire.sdis-01", "--vhost", client["vhosts"][0], "--test", "--login", client["id"]

@@ -40,7 +40,6 @@ def open_sent(site: Site, page: Page, message: Any) -> None:
     page.goto(f"{site.url}/c/{A}/m/{quote(sent, safe='')}")
 
 
-@pytest.mark.long
 def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_software(
     site: Site, page: Page
 ) -> None:
@@ -66,7 +65,6 @@ def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_s
     assert b"Dupont" in reports[0].body, "the page has left them to the software"
 
 
-@pytest.mark.long
 def test_the_web_ui_shows_the_full_error_report_for_a_message_id_with_a_slash(
     site: Site, page: Page
 ) -> None:
@@ -104,7 +102,6 @@ def test_a_web_ui_user_can_neither_select_nor_send_to_a_production_client(
     assert site.hub.admin.depth(site.hub.party(REAL).inbox("message")) == 0
 
 
-@pytest.mark.long
 def test_the_compose_page_shows_why_the_hub_would_refuse_a_message_instead_of_calling_it_valid(
     site: Site, page: Page
 ) -> None:

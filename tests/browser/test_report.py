@@ -50,6 +50,7 @@ def config(tmp_path_factory: pytest.TempPathFactory, watch: dict[str, Any]) -> I
         yield config
 
 
+@pytest.mark.ci
 def test_an_operator_reads_and_prints_the_report_of_a_period(
     browser: Browser, config: Config
 ) -> None:
@@ -139,6 +140,7 @@ def test_a_period_that_is_unknown_or_wrong_shows_no_figure(
             expect(page.locator("#totals")).to_have_count(0)
 
 
+@pytest.mark.ci
 def test_a_guest_sees_only_its_own_errors_with_links_into_the_reference(
     browser: Browser, config: Config
 ) -> None:
@@ -175,6 +177,7 @@ def test_a_guest_sees_only_its_own_errors_with_links_into_the_reference(
         ] * 2
 
 
+@pytest.mark.ci
 def test_a_guest_without_a_client_gets_nobodys_errors(browser: Browser, config: Config) -> None:
     for clients in ((), ("fr.health.gone",)):
         with visit(browser, config, *clients) as page:
@@ -188,6 +191,7 @@ def test_no_errors_are_shown_while_the_directory_is_unknown(
         assert page.request.get("/api/errors").status == 503
 
 
+@pytest.mark.ci
 def test_a_guest_does_not_see_the_errors_of_its_ids_former_holder(
     browser: Browser, watch: dict[str, Any], tmp_path: Path
 ) -> None:

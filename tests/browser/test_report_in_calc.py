@@ -16,7 +16,7 @@ from tests.support.report_pages import cells, copied, downloaded, site_of, visit
 from tests.support.reported_hub import after_noon
 
 CALC = Need("LibreOffice Calc", "libreoffice-calc", lambda: shutil.which("soffice") is not None)
-pytestmark = [pytest.mark.long, pytest.mark.needs(CALC)]
+pytestmark = pytest.mark.needs(CALC)
 
 FRENCH_PROFILE = """<oor:items xmlns:oor="http://openoffice.org/2001/registry">
 <item oor:path="/org.openoffice.Setup/L10N">

@@ -111,6 +111,7 @@ def test_time_without_a_watch_or_a_hub_is_listed_and_is_not_connected_time(
         assert 0 < connected < 71
 
 
+@pytest.mark.ci
 def test_a_copied_table_has_all_its_rows_with_plain_numbers_and_no_formula(
     browser: Browser, large: Config
 ) -> None:

@@ -62,6 +62,7 @@ def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
     return body
 
 
+@pytest.mark.ci
 def test_the_robot_partner_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
     site: Site,
 ) -> None:
@@ -179,6 +180,7 @@ def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
     return both
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     ("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"]
 )
@@ -195,6 +197,7 @@ def test_only_the_user_of_a_client_sees_the_contents_it_exchanged_with_the_robot
         assert (as_robot["content"], as_robot["message"]["title"]) == (None, "")
 
 
+@pytest.mark.ci
 def test_the_robot_partner_stores_no_message_of_a_production_client(site: Site) -> None:
     tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
     site.hub.party(REAL).take("ack")
@@ -204,7 +207,6 @@ def test_the_robot_partner_stores_no_message_of_a_production_client(site: Site) 
         )
 
 
-@pytest.mark.long
 def test_the_compose_page_defaults_to_the_health_robot_as_recipient_and_lists_the_robots_by_name(
     site: Site, browser: Browser
 ) -> None:
@@ -217,6 +219,7 @@ def test_the_compose_page_defaults_to_the_health_robot_as_recipient_and_lists_th
         )
 
 
+@pytest.mark.ci
 def test_two_successive_holders_of_a_client_id_cannot_see_each_others_messages(
     site: Site,
 ) -> None:

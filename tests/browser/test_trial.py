@@ -21,6 +21,8 @@ from tests.support.reported_hub import (
 )
 from watch.history.calendar import start_of
 
+pytestmark = pytest.mark.ci
+
 YESTERDAY = f"since={day(1)}&until={day(1)}"
 
 

@@ -63,7 +63,6 @@ def usual(page: Page, label: str) -> Locator:
     return page.locator(".usual").get_by_label(label, exact=True).first
 
 
-@pytest.mark.long
 def test_the_form_writes_a_simple_case_without_menus_and_drops_emptied_fields(page: Page) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(usual(page, "Motif de recours")).to_be_focused()
@@ -98,7 +97,6 @@ def test_the_form_writes_a_simple_case_without_menus_and_drops_emptied_fields(pa
     expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-@pytest.mark.long
 def test_changing_the_town_in_the_form_removes_the_official_code_of_the_previous_town(
     page: Page,
 ) -> None:
@@ -109,7 +107,6 @@ def test_changing_the_town_in_the_form_removes_the_official_code_of_the_previous
     assert "inseeCode" not in written(page, "createCase")["location"]["city"]
 
 
-@pytest.mark.long
 def test_enter_picks_a_code_whose_label_negates_the_search_text_only_after_an_arrow_key_selects_it(
     page: Page,
 ) -> None:
@@ -126,6 +123,7 @@ def test_enter_picks_a_code_whose_label_negates_the_search_text_only_after_an_ar
         assert written(page, "createCaseHealth")["qualification"]["healthMotive"]["code"] == code
 
 
+@pytest.mark.ci
 def test_an_emergency_case_written_from_a_blank_form_is_sent_and_acknowledged(
     site: Site, page: Page
 ) -> None:
@@ -175,7 +173,6 @@ def test_an_emergency_case_written_from_a_blank_form_is_sent_and_acknowledged(
     expect(page.locator(".detail .acknowledged").first).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_form_matches_the_message_after_a_list_item_is_removed(page: Page) -> None:
     page.get_by_role("button", name="RC-RI", exact=True).click()
     page.locator(".form summary").click()
@@ -195,7 +192,6 @@ def test_the_form_matches_the_message_after_a_list_item_is_removed(page: Page) -
     )
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("form", ["json", "xml"])
 def test_uploaded_message_content_without_an_envelope_is_wrapped_in_an_envelope(
     page: Page, form: str
@@ -213,7 +209,6 @@ def test_uploaded_message_content_without_an_envelope_is_wrapped_in_an_envelope(
     assert written(page, "createCase") == case
 
 
-@pytest.mark.long
 def test_the_compose_page_previews_the_fields_that_conversion_will_lose(
     site: Site, page: Page
 ) -> None:

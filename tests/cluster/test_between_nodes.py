@@ -28,8 +28,6 @@ from tests.support.tester import log_in_as_tester
 from tests.support.tls import context
 from tests.support.waiting import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.long
-
 QUEUE = dispatch_queue(A)
 INBOX = f"{A}.in.message"
 MINUTE_MILLISECONDS = 60_000

@@ -5,8 +5,6 @@ See docs/concepts/broker.md#the-state-of-a-shovel.
 
 from contextlib import closing
 
-import pytest
-
 from deploy.local import LocalCluster
 from deploy.local.node import Node
 from router.broker.management import Management, UnusableAnswer, monitor_api
@@ -29,8 +27,6 @@ from tests.support.partner import (
 )
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
-
-pytestmark = pytest.mark.long
 
 SHOVELS = 3
 """The link only sends: messages, acknowledgements and error reports."""

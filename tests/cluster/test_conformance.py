@@ -35,8 +35,6 @@ from tests.support.needs import OPENSSL, PHP, in_go, in_node, installed, need
 from tests.support.party import Party, error_of
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
-
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "conformance"
 LIBRARIES: Final = ("spring", "spring3", "java", "amqplib", "go", "pika", "aiopika", "php")
 # requirements/dev.lock pins the Python libraries, and Debian's release pins php-amqplib.

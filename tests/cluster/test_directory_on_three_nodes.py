@@ -26,8 +26,6 @@ from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.waiting import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.long
-
 VHOST = "directory-on-three"
 A = "fr.health.node.a"
 KILLED_AFTER_SECONDS = 0.3

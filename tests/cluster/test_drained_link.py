@@ -3,8 +3,6 @@
 See docs/how-to/restart-a-node.md.
 """
 
-import pytest
-
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
 from router.core.directory.version import Content
@@ -20,8 +18,6 @@ from tests.support.partner import (
 )
 from tests.support.waiting import wait_until
 from watch.status.readings import observe_clients
-
-pytestmark = pytest.mark.long
 
 
 def test_a_link_is_called_broken_while_its_node_is_drained_and_sends_once_that_node_stops(

@@ -2,15 +2,11 @@
 
 from pathlib import Path
 
-import pytest
-
 from deploy.local import LocalCluster
 from router import names
 from tests.support.history_site import SENDER, HistorySite
 from tests.support.local_cluster import leader_of
 from tests.support.waiting import wait_until
-
-pytestmark = pytest.mark.long
 
 
 def test_the_history_outlives_a_machines_disk_and_then_the_whole_site(

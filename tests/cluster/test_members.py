@@ -12,9 +12,6 @@ from router import names
 from router.core.directory.clients import Client
 from tests.support.hub import Hub, wait_until
 
-pytestmark = [
-    pytest.mark.long,
-]
 VHOST = "members"
 CLIENTS = [Client(f"fr.health.samu{number}") for number in range(3)]
 PATIENCE_SECONDS = 120

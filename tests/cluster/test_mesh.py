@@ -17,7 +17,7 @@ from tests.support.party import error_of
 from tests.support.relay import Relay
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
+pytestmark = pytest.mark.needs(RABBITMQ)
 
 SHOVELS = 6
 MACHINES = ("127.0.54.1", "127.0.54.2", "127.0.54.3")

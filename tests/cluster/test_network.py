@@ -15,8 +15,6 @@ from deploy.local.network import Network
 from tests.support.needs import need_namespaces
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
-pytestmark = pytest.mark.long
-
 PORT = 7000
 SHAPE = Shape(3, lb=True, netns=True)
 ECHO = (

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import NamedTuple
 
-import pytest
 from playwright.sync_api import expect
 
 from deploy.local import LocalCluster
@@ -23,7 +22,6 @@ from tests.support.pages import Guest
 from tests.support.shell import in_process
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
 NAMES = ("mq1", "mq2", "mq3")
 
 

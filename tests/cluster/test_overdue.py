@@ -30,10 +30,7 @@ from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch, health_of
 
-pytestmark = [
-    pytest.mark.needs(RABBITMQ),
-    pytest.mark.long,
-]
+pytestmark = pytest.mark.needs(RABBITMQ)
 
 HEALTH, FIRE = "overdue-15-15", "overdue-15-18"
 CLIENTS = (

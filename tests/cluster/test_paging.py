@@ -20,10 +20,7 @@ from tests.support.monitoring import Alert, Receivers, monitoring
 from tests.support.revocation import distribution_point, made_list, signer_of
 from tests.unit.deploy.monitoring.deployed import DEPLOY, needs_monitoring
 
-pytestmark = [
-    needs_monitoring,
-    pytest.mark.long,
-]
+pytestmark = needs_monitoring
 VHOST = "paging"
 PATIENCE_SECONDS = 180
 RUNBOOKS = (CHECKOUT / "docs" / "alerts.md").read_text(encoding="utf-8")

@@ -24,8 +24,6 @@ from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.tls import context, secret_of
 
-pytestmark = pytest.mark.long
-
 VHOST = "three"
 MESSAGE_SECONDS = 60.0
 """A confirm that was asked of a dying leader comes when another leads; a router's session backs off

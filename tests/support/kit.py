@@ -148,10 +148,7 @@ class Kit(NamedTuple):
         return len(list((self.folder / "boite" / box).iterdir()))
 
 
-OLDEST_LIBRARIES = [
-    pytest.param(install, "oldest", marks=() if install is python else pytest.mark.long)
-    for install in (python, node, java)
-]
+OLDEST_LIBRARIES = [(install, "oldest") for install in (python, node, java)]
 with_each_client = pytest.mark.parametrize(("install", "age"), OLDEST_LIBRARIES)
 
 

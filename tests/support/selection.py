@@ -28,16 +28,17 @@ class Tier(StrEnum):
 def tier_of(item: pytest.Item) -> Tier:
     """Return the slowest tier whose marker the test has, or else the tier of its folder.
 
-    A test that needs a tool is never quick, because the quick tests install nothing as root.
+    A test outside tests/unit and tests/stored is long unless it says otherwise, so that CI does not
+    grow unnoticed. A test that needs a tool is never quick: quick tests install nothing as root.
     """
     markers = {marker.name for marker in item.iter_markers()}
     if Tier.LONG in markers:
         return Tier.LONG
-    if Tier.CI in markers or "needs" in markers:
+    if Tier.CI in markers:
         return Tier.CI
     if Tier.QUICK in markers or not {UNIT, STORED}.isdisjoint(item.path.parents):
-        return Tier.QUICK
-    return Tier.CI
+        return Tier.CI if "needs" in markers else Tier.QUICK
+    return Tier.LONG
 
 
 def chosen_tier(config: pytest.Config) -> Tier | None:

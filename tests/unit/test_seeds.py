@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.waiting import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 PROPERTY_TEST = """

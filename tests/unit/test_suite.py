@@ -41,12 +41,19 @@ def test_quick(): ...
 @pytest.mark.long
 def test_long(): ...
 
+@pytest.mark.ci
+def test_ci(): ...
+
 def test_without_a_marker(): ...
+
+@pytest.mark.needs(TOOL)
+def test_with_only_a_need(): ...
 
 @pytest.mark.quick
 @pytest.mark.needs(TOOL)
 def test_without_its_tool(): ...
 
+@pytest.mark.ci
 @optional(False, "published files")
 def test_without_optional_data(): ...
 """
@@ -57,11 +64,11 @@ def test_without_optional_data(): ...
     ("tier", "outcomes"),
     [
         ("quick", {"quick": "PASSED"}),
-        ("long", {"long": "PASSED"}),
+        ("long", {"long": "PASSED", "without_a_marker": "PASSED", "with_only_a_need": "ERROR"}),
         (
             "ci",
             {
-                "without_a_marker": "PASSED",
+                "ci": "PASSED",
                 "without_its_tool": "ERROR",
                 "without_optional_data": "SKIPPED",
             },

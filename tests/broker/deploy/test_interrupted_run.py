@@ -16,8 +16,6 @@ import pytest
 from tests.support.needs import RABBITMQ
 from tests.support.waiting import PATIENCE_SECONDS
 
-pytestmark = pytest.mark.long
-
 WITH_BROKER = """
 import pathlib, time
 from deploy.local import temporary_cluster

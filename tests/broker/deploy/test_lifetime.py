@@ -21,7 +21,7 @@ from tests.support.local_cluster import kill9_epmd, sigstop
 from tests.support.needs import RABBITMQ
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
+pytestmark = pytest.mark.needs(RABBITMQ)
 
 ROOT = Path(__file__).parents[3]
 MARK = "survivor"

@@ -22,6 +22,7 @@ def _foreign(found: set[Listener]) -> set[Listener]:
     return {place for place in found if not ipaddress.ip_address(place[0]).is_loopback}
 
 
+@pytest.mark.ci
 def test_the_local_broker_listens_only_on_loopback(cluster: LocalCluster) -> None:
     ports = cluster.ports
     wait_until(
@@ -44,7 +45,6 @@ def test_a_local_broker_serves_in_a_folder_with_an_apostrophe_and_a_hash(tmp_pat
         assert _foreign(found) == set()
 
 
-@pytest.mark.long
 def test_the_local_broker_listens_only_on_loopback_during_startup_and_rabbitmqctl_calls(
     tmp_path: Path,
 ) -> None:

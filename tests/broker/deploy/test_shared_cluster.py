@@ -8,10 +8,14 @@ from base64 import b64encode
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from deploy.local import LocalCluster
 from router.settings.config import load_config
 from tests.support.http_client import opener
 from tests.support.waiting import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.ci
 
 
 def _get(cluster: LocalCluster, path: str) -> list[dict[str, Any]]:

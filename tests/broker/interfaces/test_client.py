@@ -174,7 +174,6 @@ def test_the_recv_command_flags_possible_duplicates_and_warnings_about_overdue_m
     )
 
 
-@pytest.mark.long
 def test_the_send_and_recv_commands_wait_out_a_broker_alarm_without_duplicating_messages(
     hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -286,7 +285,6 @@ def test_the_recv_command_exits_cleanly_on_ctrl_c(hub: Hub) -> None:
     consumers(hub, A, 0)
 
 
-@pytest.mark.long
 def test_the_recv_command_exits_on_ctrl_c_even_when_the_broker_hangs(hub: Hub) -> None:
     with started("recv", "--as", A, "--config", str(hub.config)) as process:
         consumers(hub, A, 1)
@@ -359,7 +357,6 @@ def test_the_recv_command_does_not_reconnect_once_its_client_is_no_longer_a_test
     assert process.returncode == 2 and "is not marked `test = true`" in said
 
 
-@pytest.mark.long
 def test_the_recv_command_fails_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
     done = recv(hub, A, "--count", "1", "--timeout", "15")  # it must connect within that time
     assert (done.returncode, done.stdout) == (1, "")
@@ -451,7 +448,6 @@ def test_the_send_and_recv_commands_report_a_broker_that_is_down_or_hangs(hub: H
             one_line(ignored, "does not answer")
 
 
-@pytest.mark.long
 def test_the_recv_command_retries_an_unreachable_broker_until_its_timeout_and_then_fails(
     hub: Hub,
 ) -> None:

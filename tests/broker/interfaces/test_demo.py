@@ -100,7 +100,6 @@ def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind
     assert cluster.status() == before
 
 
-@pytest.mark.long
 def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_process_behind(
     tmp_path: Path,
 ) -> None:
@@ -117,7 +116,6 @@ def test_the_two_hub_demo_exchanges_messages_between_the_hubs_and_leaves_no_proc
     assert not [found for name in ("demo-fire", "demo-health") for found in left_of(tmp_path, name)]
 
 
-@pytest.mark.long
 def test_the_demo_starts_again_after_being_killed_and_stops_cleanly_on_sigterm(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
@@ -179,12 +177,10 @@ def run_until_signal(root: Path, number: signal.Signals) -> str:
     return said
 
 
-@pytest.mark.long
 def test_ctrl_c_stops_all_processes_of_the_demo(root: Path) -> None:
     run_until_signal(root, signal.SIGINT)
 
 
-@pytest.mark.long
 def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "The private broker starts")
@@ -194,7 +190,6 @@ def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> Non
     assert left_of(root) == []
 
 
-@pytest.mark.long
 def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
     cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

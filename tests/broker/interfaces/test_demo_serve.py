@@ -95,9 +95,9 @@ def test_all_works_as_soon_as_the_file_appears(tmp_path: Path) -> None:
     ("suffix", "error"),
     (
         ("", "the broker has ended"),
-        pytest.param("/run", "the router was killed", marks=pytest.mark.long),
-        pytest.param("/watch", "the watch was killed", marks=pytest.mark.long),
-        pytest.param("/ihm", "the web server was killed", marks=pytest.mark.long),
+        ("/run", "the router was killed"),
+        ("/watch", "the watch was killed"),
+        ("/ihm", "the web server was killed"),
     ),
 )
 def test_the_hub_ends_with_an_error_if_a_part_dies(suffix: str, error: str, tmp_path: Path) -> None:
@@ -113,7 +113,6 @@ def test_the_hub_ends_with_an_error_if_a_part_dies(suffix: str, error: str, tmp_
         assert processes_of(tmp_path) == []
 
 
-@pytest.mark.long
 def test_two_hubs_run_side_by_side_and_only_the_exposed_one_opens_two_ports(tmp_path: Path) -> None:
     private_root, exposed_root = tmp_path / "private", tmp_path / "exposed"
     with serving(private_root, "--client", OWN, "--format", "xml", "--pack", "v2") as first:
@@ -156,7 +155,6 @@ def test_two_hubs_run_side_by_side_and_only_the_exposed_one_opens_two_ports(tmp_
         stop_cleanly(private_root, first)
 
 
-@pytest.mark.long
 def test_a_start_after_a_kill_takes_the_same_ports_and_keeps_no_key(tmp_path: Path) -> None:
     def secrets(hub: dict) -> set[str]:
         files = hub["amqp"]["ca_file"], f"{hub['clients'][0]['kit']}/cle.pem"

@@ -22,8 +22,6 @@ from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, removed_afterwards
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node
 
-pytestmark = pytest.mark.long
-
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "editors"
 CLIENTS: Final = (Client(S, format=Format.JSON), Client(A), Client(FENCE))
 SECONDS: Final = 60

@@ -36,8 +36,6 @@ from tests.support.relay import Relay
 from tests.support.waiting import wait_until
 from web.sandbox.specs.kit import COMMANDS
 
-pytestmark = pytest.mark.long
-
 HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
 FIRE: Final = "fr.fire.kit"
 PORT: Final = r"""(?<=\(['"])\d+"""

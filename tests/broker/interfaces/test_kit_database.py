@@ -33,8 +33,6 @@ from tests.support.party import error_of
 from tests.support.postgres import DATABASE, HOST, USER, Postgres, private_postgres
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
-
 PLACE: Final = (
     'message.get("content/jsonContent/embeddedJsonContent/message/createCase/location/freetext")'
 )

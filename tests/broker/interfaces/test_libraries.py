@@ -22,8 +22,6 @@ from tests.support.needs import RABBITMQ_4_3, in_go, in_java, in_node, in_python
 from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
-pytestmark = pytest.mark.long
-
 READERS = CHECKOUT / "tests" / "support" / "readers"
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 

@@ -137,7 +137,6 @@ def test_a_worker_cut_off_for_longer_than_the_consumer_timeout_is_not_cancelled_
     assert verdict.delivered == verdict.confirmed
 
 
-@pytest.mark.long
 def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
     demo_cluster: LocalCluster, make_hub: Callable[..., Hub]
 ) -> None:
@@ -210,10 +209,13 @@ def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
 def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering_from(
     make_hub: Callable[[int], Hub],
 ) -> None:
-    """After a node was frozen, a queue may never learn of a consumer's acknowledgements."""
+    """After a node was frozen, a queue may never learn of a consumer's acknowledgements.
+
+    The starved stand-by then becomes active, and hands the queue back at its next listing.
+    """
     hub = make_hub(CLIENTS)
     with (
-        hub.run() as router,
+        hub.run("lists_often") as router,
         hub.load(rate=RATE, count=MESSAGES) as before,
         hub.load(rate=RATE) as load,
     ):

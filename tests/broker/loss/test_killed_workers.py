@@ -97,6 +97,7 @@ def running(hub: Hub, sabotage: str = "") -> Iterator[Run]:
             yield Run(router, relay, load)
 
 
+@pytest.mark.ci
 def test_killing_workers_under_load_loses_no_message_and_flags_every_duplicate(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
@@ -109,6 +110,7 @@ def test_killing_workers_under_load_loses_no_message_and_flags_every_duplicate(
     assert verdict.marked_duplicates > 0, "the messages whose confirms were lost came only once"
 
 
+@pytest.mark.ci
 def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(
     make_hub: Callable[[int], Hub],
 ) -> None:
@@ -120,7 +122,6 @@ def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(
         assert run.load.read_to_the_end().lost > 0
 
 
-@pytest.mark.long
 def test_the_loss_check_catches_a_router_that_omits_the_possible_duplicate_header(
     make_hub: Callable[[int], Hub],
 ) -> None:
@@ -130,7 +131,6 @@ def test_the_loss_check_catches_a_router_that_omits_the_possible_duplicate_heade
         assert run.load.finish(hub.idle).unmarked_duplicates > 0
 
 
-@pytest.mark.long
 def test_the_loss_check_catches_a_router_that_reorders_two_messages(
     make_hub: Callable[[int], Hub],
 ) -> None:

@@ -92,7 +92,6 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
 def test_dead_letters_are_still_reported_after_poison_messages_crash_the_worker_many_times(
     make_hub: Callable[..., Hub], killers: str

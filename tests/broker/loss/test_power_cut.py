@@ -4,6 +4,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from bench.private_hub.hub import make_client
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
@@ -13,6 +15,8 @@ from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import MIB, Hub, removed_afterwards
 from tests.support.messages import Body, inner
 from tests.support.watch import Watch
+
+pytestmark = pytest.mark.ci
 
 HEALTH, FIRE = "power-cut", "power-cut-fire"
 SAMU, AWAY, FORBIDDEN = (

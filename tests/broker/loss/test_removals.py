@@ -74,6 +74,7 @@ def read_queues(hub: Hub) -> dict[str, Queue]:
     return wait_until("the broker lists all policies", read)
 
 
+@pytest.mark.ci
 def test_every_queue_of_client_messages_is_configured_to_nack_or_dead_letter_instead_of_dropping(
     hub: Hub,
 ) -> None:

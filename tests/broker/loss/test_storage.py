@@ -101,7 +101,6 @@ def test_a_log_that_keeps_restarting_ends_its_node_although_no_supervisor_gives_
     assert "reached_max_restart_intensity" not in (node.folder / "log" / "node.log").read_text()
 
 
-@pytest.mark.long
 def test_a_log_that_has_ended_before_the_module_starts_ends_its_node(node: Node) -> None:
     start = "start() ->"
     restart_with_edited_module(node, "hubex_node", start, f"{start} {end_log('ra_log_wal')},")
@@ -109,7 +108,6 @@ def test_a_log_that_has_ended_before_the_module_starts_ends_its_node(node: Node)
     assert_ended_for_log(node, "ra_log_wal")
 
 
-@pytest.mark.long
 def test_a_logs_count_returns_to_zero_after_steady_rounds_and_after_stop_app(node: Node) -> None:
     """Any two of the three series of kills would end the node if they were added up."""
     evaluate(node, kill_log(times=3))
@@ -120,7 +118,6 @@ def test_a_logs_count_returns_to_zero_after_steady_rounds_and_after_stop_app(nod
     assert_stays(node)
 
 
-@pytest.mark.long
 def test_an_unopened_probe_file_is_reported_and_retried_and_a_lost_log_still_ends_the_node(
     node: Node,
 ) -> None:
@@ -132,7 +129,6 @@ def test_an_unopened_probe_file_is_reported_and_retried_and_a_lost_log_still_end
         assert exit_code_after(node, end_log("ra_log_wal")) == 1
 
 
-@pytest.mark.long
 def test_a_system_that_ra_does_not_know_is_reported_and_only_the_other_log_ends_the_node(
     node: Node,
 ) -> None:
@@ -146,7 +142,6 @@ def test_a_system_that_ra_does_not_know_is_reported_and_only_the_other_log_ends_
     assert_ended_for_log(node, "ra_coordination_log_wal")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "names",
     ["Names#{wal := undefined}", "Names#{wal := {global, wal}}", "maps:remove(wal, Names)"],
@@ -167,7 +162,6 @@ def test_an_answer_of_ra_that_is_no_name_is_reported_and_ends_neither_node_nor_j
     assert pid_of_judge(node) == judge
 
 
-@pytest.mark.long
 def test_a_ra_that_lacks_the_lookup_is_reported_and_ends_neither_node_nor_judge(node: Node) -> None:
     restart_with_edited_module(node, MODULE, "lookup_name", "renamed")
     assert node.wait_serving()

@@ -21,7 +21,6 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-import pytest
 import yaml
 
 from bench.accounting.ledger import Ledger
@@ -36,10 +35,6 @@ from tests.support.party import is_marked
 from tests.support.relay import Relay
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
-
-pytestmark = [
-    pytest.mark.long,
-]
 
 FIRST, SECOND, DIRECT, SDIS = (
     "fr.health.samu010",

@@ -123,13 +123,11 @@ def jobs(
     print(hub.tail())
 
 
-with_and_without_tls = pytest.mark.parametrize(
-    "jobs", [pytest.param("cluster", marks=pytest.mark.long), "tls_cluster"], indirect=True
-)
+with_and_without_tls = pytest.mark.parametrize("jobs", ["cluster", "tls_cluster"], indirect=True)
 
 
 @with_and_without_tls
-@pytest.mark.parametrize("rounds", [1, pytest.param(4, marks=pytest.mark.long)])
+@pytest.mark.parametrize("rounds", [1, 4])
 def test_each_connection_does_its_job_after_cuts_at_many_points_of_its_opening(
     jobs: Jobs, rounds: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -208,7 +206,7 @@ def lasting_tasks(folder: Path, role: str, work: Callable[[], None]) -> set[str]
 
 
 @pytest.mark.parametrize("role, least_tasks", [("worker", 24), ("watch", 7)])
-@pytest.mark.parametrize("checks_after_each", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.parametrize("checks_after_each", [False, True])
 def test_an_error_in_any_lasting_task_is_logged_and_its_job_resumes_without_a_loss(
     jobs: Jobs, tmp_path: Path, role: str, least_tasks: int, checks_after_each: bool
 ) -> None:

@@ -36,6 +36,8 @@ from web.sandbox.robot.partner import Robots
 from web.shared.failures import log_failure
 from web.shared.parties import Parties
 
+pytestmark = pytest.mark.ci
+
 READER = Client(B, test=True)
 VHOST = "unconfirmed"
 

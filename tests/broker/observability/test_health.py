@@ -55,6 +55,7 @@ def wait_up(hub: Hub) -> None:
         raise AssertionError(f"{error}: {report(hub)['why']}") from None
 
 
+@pytest.mark.ci
 def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub: Hub) -> None:
     """The router cannot read the administrator's password."""
     wait_up(hub)
@@ -87,6 +88,7 @@ def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub:
     )
 
 
+@pytest.mark.ci
 def test_the_monitoring_user_reads_no_message_and_changes_no_queue_or_policy(hub: Hub) -> None:
     api, inbox = monitor_api(load_config(hub.config, {})), f"{A}.in.message"
     assert api is not None
@@ -172,7 +174,6 @@ def test_the_broker_monitor_reads_the_clock_of_the_broker_and_the_counts_of_mess
     hub.disconnect()
 
 
-@pytest.mark.long
 def test_the_health_check_names_a_consumer_that_never_acks_until_its_connection_is_closed(
     hub: Hub,
 ) -> None:
@@ -254,7 +255,6 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     wait_up(hub)
 
 
-@pytest.mark.long
 def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_deleted_an_inbox(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
@@ -281,7 +281,6 @@ def test_the_health_check_still_names_a_harmful_policy_after_the_policy_has_dele
         hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
-@pytest.mark.long
 def test_the_health_check_lists_a_second_router_replica_and_is_degraded_when_it_stops(
     hub: Hub, tmp_path: Path
 ) -> None:

@@ -136,7 +136,6 @@ def test_a_watch_works_without_the_streams_and_shares_once_they_are_made(
         assert "without the days that are still open" in done.stderr
 
 
-@pytest.mark.long
 def test_apply_raises_the_limit_of_the_stream_and_keeps_its_days(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
@@ -153,7 +152,6 @@ def test_apply_raises_the_limit_of_the_stream_and_keeps_its_days(
         assert set(days) <= set(site.days_on_broker())
 
 
-@pytest.mark.long
 @pytest.mark.needs(RABBITMQ)
 def test_a_new_broker_gets_the_history_from_a_watch_that_has_survived(tmp_path: Path) -> None:
     with (

@@ -18,10 +18,7 @@ from tests.support.party import Party
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
-pytestmark = [
-    needs_monitoring,
-    pytest.mark.long,
-]
+pytestmark = needs_monitoring
 VHOST: Final = "pager"
 CASES: Final = 3
 PAGED_WITHIN_SECONDS: Final = 180

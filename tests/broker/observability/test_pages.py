@@ -20,10 +20,7 @@ from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monitoring
 from watch.status.outages import STUCK_SECONDS
 
-pytestmark = [
-    needs_monitoring,
-    pytest.mark.long,
-]
+pytestmark = needs_monitoring
 RUNBOOKS = load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"]
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 

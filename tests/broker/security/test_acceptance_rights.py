@@ -12,6 +12,8 @@ from tests.support.messages import encoded
 from tests.support.party import KINDS
 from tests.support.tls import secret_of
 
+pytestmark = pytest.mark.ci
+
 pytest_plugins = ("tests.support.acceptance",)
 
 

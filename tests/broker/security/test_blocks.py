@@ -88,7 +88,6 @@ def test_an_unblocked_client_gets_in_at_once_and_after_an_import_from_the_time_o
     assert reads(hub, ALONE) and not reads(hub, SHARING)
 
 
-@pytest.mark.long
 def test_without_its_directory_a_node_lets_clients_in_late_says_so_and_then_ends_a_blocked_one(
     tmp_path: Path,
 ) -> None:

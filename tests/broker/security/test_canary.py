@@ -26,6 +26,8 @@ from tests.support.party import Party
 from tests.support.sabotage.leaky import DEATH, HANG, IN_A_CALLBACK, IN_A_DECISION
 from validators import Pack
 
+pytestmark = pytest.mark.ci
+
 CANARY = re.compile(rb"canary[0-9]{4}|74093[0-9]{3}")
 TOLD_BY_LAW = ("distributionID", "messageId", "caseId", "senderID", "explicitAddressValue")
 """The ids and parties, by which operators find a message (docs/concepts/threat-model.md): they may

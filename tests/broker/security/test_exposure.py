@@ -11,6 +11,8 @@ from router.core.directory.clients import Client
 from tests.support.hub import A, Hub, removed_afterwards
 from tests.support.listening import listeners
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:

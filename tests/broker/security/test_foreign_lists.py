@@ -25,7 +25,7 @@ def foreign_root_with_list(site: Site, has_our_name: bool) -> Signer:
 
 @pytest.mark.parametrize(
     "has_our_name",
-    (True, pytest.param(False, marks=pytest.mark.long)),
+    (True, False),
     ids=("our name", "another name"),
 )
 def test_a_partners_list_leaves_health_up_as_long_as_a_link_trusts_its_signer(

@@ -171,7 +171,6 @@ def test_a_client_that_piles_up_methods_in_busy_channels_and_never_publishes_is_
     party.close()
 
 
-@pytest.mark.long
 def test_a_client_whose_small_waiting_methods_keep_large_read_buffers_alive_is_disconnected(
     make_hub: Callable[..., Hub],
 ) -> None:
@@ -215,7 +214,6 @@ def test_a_client_with_one_unstored_message_on_each_of_2000_channels_stays_conne
     assert spring not in disconnected(hub)
 
 
-@pytest.mark.long
 def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:
@@ -231,7 +229,6 @@ def test_a_client_with_a_burst_on_one_channel_and_a_shovel_on_another_stays_conn
     assert honest not in disconnected(hub)
 
 
-@pytest.mark.long
 def test_a_client_that_fills_one_channel_with_the_largest_messages_stays_connected(
     make_hub: Callable[..., Hub],
 ) -> None:

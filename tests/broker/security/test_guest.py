@@ -35,7 +35,6 @@ def outside(tmp_path: Path) -> Iterator[LocalCluster]:
         made.destroy()
 
 
-@pytest.mark.long
 def test_the_guest_user_is_refused_from_outside_loopback(outside: LocalCluster) -> None:
     """What differs from the visitor, who is let in, is the name alone."""
     url, ca_file = outside.management_url, outside.management_ca_file

@@ -303,7 +303,6 @@ def endure(hub: Hub, kind: Flood, seconds: float = 0, count: int = UNLIMITED) ->
     return Endured(fates, longest_waits_seconds)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
     make_hub: Callable[..., Hub], scale: Scale, nightly: bool, kind: Flood
@@ -352,6 +351,7 @@ def test_a_case_overtakes_the_backlog_that_another_client_has_published_before_i
     assert [int(NUMBER.search(body)[1]) for body in bodies] == sorted(confirmed)
 
 
+@pytest.mark.ci
 def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(
     make_hub: Callable[..., Hub],
 ) -> None:

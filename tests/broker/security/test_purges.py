@@ -60,6 +60,7 @@ def other_user(hub: Hub, configure: str, write: str, read: str) -> Iterator[Amqp
         hub.management.delete("users", "other")
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("purge", [by_name, without_name, without_waiting])
 @pytest.mark.parametrize("client", [A, A2, PARTNER], ids=["usual names", "flat names", "partner"])
 def test_a_purge_by_a_client_closes_only_its_channel_and_leaves_each_inbox_whole(
@@ -103,6 +104,7 @@ def is_whole(hub: Hub, queue: str) -> bool:
     return [each.body for each in hub.admin.take_many(queue, len(BODIES))] == BODIES
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize("read", [by_consume, by_get])
 @pytest.mark.parametrize("client", [A, A2, PARTNER], ids=["usual names", "flat names", "partner"])
 def test_automatic_acknowledgement_is_refused_on_each_inbox_of_a_real_client(

@@ -146,7 +146,6 @@ def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
 # ---- pinned logs ---------------------------------------------------------------------------------
 
 
-@pytest.mark.long
 @pytest.mark.needs(RABBITMQ_4_3)
 def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_message(
     hub: Hub,

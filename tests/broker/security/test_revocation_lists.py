@@ -106,6 +106,7 @@ def test_a_partial_revocation_list_covers_only_certificates_naming_its_distribut
     ]
 
 
+@pytest.mark.ci
 @pytest.mark.parametrize(
     "extensions", ((), (scope(authorities=True),)), ids=("whole", "authorities only")
 )
@@ -192,7 +193,6 @@ def test_the_expiry_shown_for_node_and_hub_user_certificates_is_the_earliest_in_
     site.wait_health("DOWN", Why.NOT_TRIED())
 
 
-@pytest.mark.long
 def test_the_newest_revocation_list_applies_and_survives_file_damage_and_a_restart(
     site: Site,
 ) -> None:
@@ -222,7 +222,6 @@ def test_an_older_revocation_list_copied_over_a_newer_one_does_not_let_a_revoked
     assert site.gets_in(good) and not site.gets_in(stolen)
 
 
-@pytest.mark.long
 def test_the_health_check_fails_on_an_expired_revocation_list_until_a_fresh_one_is_fetched(
     site: Site, make_hub: Callable[..., Hub]
 ) -> None:

@@ -130,9 +130,7 @@ def test_a_revoked_clients_connections_are_closed_once_and_no_confirmed_case_is_
     assert all(f'of "{SAMU.id}" is revoked' in line for line in closings)
 
 
-@pytest.mark.parametrize(
-    "place", (pytest.param("ca.pem", marks=pytest.mark.long), "the client's chain")
-)
+@pytest.mark.parametrize("place", ("ca.pem", "the client's chain"))
 def test_a_revocation_at_either_level_below_the_root_closes_only_the_connections_below_it(
     site: Site, scene: Scene, place: str
 ) -> None:
@@ -215,9 +213,7 @@ def link_through_proxy(
             yield hub, proxy
 
 
-@pytest.mark.parametrize(
-    "revoked", ("the partner", pytest.param("its intermediate", marks=pytest.mark.long))
-)
+@pytest.mark.parametrize("revoked", ("the partner", "its intermediate"))
 def test_a_link_to_a_revoked_partner_is_closed_once_and_its_case_crosses_after_the_renewal(
     site: Site, make_hub: Callable[..., Hub], scene: Scene, revoked: str
 ) -> None:

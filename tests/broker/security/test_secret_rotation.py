@@ -59,7 +59,6 @@ def wait_health(hub: Hub, wanted: str) -> None:
     wait_until(f"health is {wanted}", lambda: json.loads(hub.get("/health")[1])["health"] == wanted)
 
 
-@pytest.mark.long
 def test_changing_every_password_and_token_loses_nothing_and_each_old_one_is_refused(
     hub: Hub,
 ) -> None:

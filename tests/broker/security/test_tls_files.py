@@ -227,7 +227,6 @@ def test_a_links_files_are_read_again_one_by_one_and_a_deleted_one_is_not_report
     wait_named(node, server_file, "it has no private key")
 
 
-@pytest.mark.long
 def test_without_otps_cache_health_names_the_module_and_the_revocation_lists_still_work(
     site: Site, node: Node
 ) -> None:

@@ -32,6 +32,8 @@ from tests.support.party import KINDS
 from tests.support.tls import context, secret_of
 from tests.support.waiting import PATIENCE_SECONDS
 
+pytestmark = pytest.mark.ci
+
 PREFIX_NEIGHBOURS = (
     "fr.health.samu57",
     "fr.health.samu570",

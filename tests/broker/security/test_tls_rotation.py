@@ -9,8 +9,6 @@ import socket
 from datetime import UTC, datetime
 from pathlib import Path
 
-import pytest
-
 from clientlib.connect import connected, watch_login
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, Unreachable
@@ -81,7 +79,6 @@ def test_rotating_the_certificate_authority_and_all_certificates_under_load_lose
     hub.remove()
 
 
-@pytest.mark.long
 def test_the_router_keeps_its_old_certificate_when_the_new_file_is_incomplete(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:

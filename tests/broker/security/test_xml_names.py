@@ -7,14 +7,10 @@ import secrets
 from collections.abc import Callable
 from typing import Final
 
-import pytest
-
 from router.core.directory.clients import Client, Format
 from tests.support.hub import Hub
 from tests.support.messages import encoded
 from tests.support.party import Party
-
-pytestmark = pytest.mark.long
 
 HOSTILE, HONEST, RECIPIENT = (
     Client(f"fr.health.{name}", format=Format.XML) for name in ("hostile", "honest", "recipient")

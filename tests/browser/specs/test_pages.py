@@ -91,7 +91,6 @@ def place_of(pack: str, *parts: str) -> str:
 
 @needs_reference
 @pytest.mark.parametrize("pack", NAMES)
-@pytest.mark.long
 def test_the_specification_pages_show_every_field_of_the_schemas(
     tab: Tab, files: Path, pack: str
 ) -> None:
@@ -136,7 +135,6 @@ def times(required: str, repeats: str, low: str, high: str) -> str:
 
 
 @pytest.mark.parametrize("pack", NAMES)
-@pytest.mark.long
 def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack: str) -> None:
     page = tab.open(place_of(pack))
     page.keyboard.press("/")
@@ -153,6 +151,7 @@ def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack:
     assert page.evaluate(MISSED, list(searches.items())) == []
 
 
+@pytest.mark.ci
 def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(tab: Tab) -> None:
     page = tab.open("")
     page.keyboard.press("/")
@@ -181,7 +180,6 @@ def test_the_specification_search_tree_and_version_comparison_work_by_keyboard(t
     assert "devient obligatoire" in page.locator("article").inner_text()
 
 
-@pytest.mark.long
 def test_the_specification_tree_can_hide_optional_fields_and_the_marks_of_version_differences(
     tab: Tab,
 ) -> None:
@@ -199,6 +197,7 @@ def test_the_specification_tree_can_hide_optional_fields_and_the_marks_of_versio
     expect(marks).to_have_count(0)
 
 
+@pytest.mark.ci
 def test_the_protocol_page_shows_the_queue_names_for_the_client_id_typed_in(tab: Tab) -> None:
     page = tab.open("#/protocole")
     page.get_by_label("Votre identifiant de client").fill("fr.fire.b")
@@ -209,7 +208,6 @@ def test_the_protocol_page_shows_the_queue_names_for_the_client_id_typed_in(tab:
     expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
 
 
-@pytest.mark.long
 def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -> None:
     page = tab.open("#/protocole")
     expect(page.get_by_role("heading", name="En bref")).to_be_visible()
@@ -217,7 +215,6 @@ def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -
     expect(page.locator("details[open] code", has_text="hubsante")).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_specification_pages_stay_within_their_download_size_limit(
     tab: Tab, files: Path
 ) -> None:
@@ -241,7 +238,6 @@ PLACES = [
 
 
 @pytest.mark.parametrize(("scheme", "width"), [("light", 1280), ("light", 390), ("dark", 1280)])
-@pytest.mark.long
 def test_the_specification_pages_have_no_serious_accessibility_violation(
     tab: Tab, scheme: Literal["light", "dark"], width: int
 ) -> None:
@@ -263,7 +259,6 @@ def look(page: Page, name: str, width: int) -> None:
     assert serious_violations(page) == [], name
 
 
-@pytest.mark.long
 def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
     """The test saves the printed document in the artefacts' folder, for a person to review."""
     need(PDF_READER)
@@ -299,7 +294,6 @@ def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
         ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
     ],
 )
-@pytest.mark.long
 def test_an_unknown_specification_address_suggests_the_nearest_names(
     tab: Tab, place: str, near: str, leads_to: str
 ) -> None:
@@ -314,7 +308,6 @@ def test_an_unknown_specification_address_suggests_the_nearest_names(
     assert page.url.endswith(leads_to)
 
 
-@pytest.mark.long
 def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_resize(
     tab: Tab,
 ) -> None:
@@ -346,7 +339,6 @@ def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
     expect(page.locator("main .code-list code").first).to_have_text(last)
 
 
-@pytest.mark.long
 def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab: Tab) -> None:
     page = tab.open("#/protocole?v2")
     expect(page.get_by_text("Aucun vhost de ce hub n'utilise ces modèles.")).to_be_visible()
@@ -354,7 +346,6 @@ def test_the_protocol_page_shows_no_example_program_for_an_unused_model_pack(tab
     assert tab.open("#/protocole").locator(".program").count() == 1
 
 
-@pytest.mark.long
 def test_a_property_of_every_javascript_object_is_not_taken_for_a_code_list(tab: Tab) -> None:
     page = tab.open("#/codes/constructor")
     expect(page.locator("main [role=alert]")).to_contain_text("Rien à cette adresse.")
@@ -404,7 +395,6 @@ def test_a_model_that_was_renamed_stays_shown_when_another_pack_is_chosen(tab: T
     expect(page.locator("main h1")).to_have_text(re.compile(r"^RPIS "))
 
 
-@pytest.mark.long
 def test_a_model_that_a_version_lacks_leads_to_the_versions_that_have_it(tab: Tab) -> None:
     page = tab.open("")
     page.goto(page.url.partition("#")[0] + "#/RS-SAS-RDV?v1")
@@ -412,6 +402,7 @@ def test_a_model_that_a_version_lacks_leads_to_the_versions_that_have_it(tab: Ta
     expect(page.locator("main h1").first).to_contain_text("RS-SAS-RDV")
 
 
+@pytest.mark.ci
 def test_a_comparison_is_filtered_by_model_and_its_codes_unfold_and_print_whole(tab: Tab) -> None:
     need(PDF_READER)
     page = tab.open("#/comparer/v1/v3")

@@ -54,6 +54,7 @@ def hub(trio: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     return make_hub(CLIENTS, on=trio)
 
 
+@pytest.mark.ci
 def test_killing_one_of_three_nodes_under_load_loses_and_reorders_no_message(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -73,7 +74,6 @@ def test_killing_one_of_three_nodes_under_load_loses_and_reorders_no_message(
     assert verdict.ok and verdict.reported == 0, verdict
 
 
-@pytest.mark.long
 def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault(
     trio: LocalCluster, tmp_path: Path, nightly: bool, scale: Scale, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,7 +98,7 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
 
 @pytest.mark.parametrize(
     ("cut_from", "out"),
-    [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=pytest.mark.long)],
+    [((2, 3), {1}), ((2,), {1, 2})],
     ids=["one node", "one link"],
 )
 def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_check_reports_the_cut(
@@ -150,7 +150,6 @@ def test_the_hub_keeps_delivering_during_a_network_partition_and_the_health_chec
         )
 
 
-@pytest.mark.long
 def test_a_reloaded_balancer_keeps_no_client_on_a_node_that_is_cut_off_later(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -172,7 +171,6 @@ def test_a_reloaded_balancer_keeps_no_client_on_a_node_that_is_cut_off_later(
     assert verdict.ok, verdict.faults
 
 
-@pytest.mark.long
 def test_rolling_restarts_of_nodes_under_load_cause_no_loss_or_nack(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -195,7 +193,6 @@ def test_rolling_restarts_of_nodes_under_load_cause_no_loss_or_nack(
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))
 
 
-@pytest.mark.long
 def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(
     hub: Hub, trio: LocalCluster
 ) -> None:
@@ -232,7 +229,6 @@ def test_the_delivery_watch_loses_no_event_while_it_restarts_and_each_node_is_ki
             watch.kill()
 
 
-@pytest.mark.long
 def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
     hub: Hub, trio: LocalCluster, scale: Scale
 ) -> None:

@@ -28,8 +28,6 @@ from tests.support.local_cluster import leader_of, sigstop
 from tests.support.needs import DISK_TOOLS, HAPROXY, RABBITMQ, need, need_mounts
 from tests.support.waiting import FAILOVER_PATIENCE_SECONDS, wait_until
 
-pytestmark = pytest.mark.long
-
 CLIENTS = 6
 RATE = 30.0
 MESSAGES = 30

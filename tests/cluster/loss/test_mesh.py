@@ -18,7 +18,7 @@ from tests.support.relay import Relay
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.needs(RABBITMQ), pytest.mark.long]
+pytestmark = pytest.mark.needs(RABBITMQ)
 
 RATE = 60
 SMALL_DISPATCH_BYTES = 1 << 20

@@ -28,8 +28,6 @@ from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
 from tests.support.scale import Scale
 
-pytestmark = pytest.mark.long
-
 HEALTH, FIRE = "vehicles-15-15", "vehicles-15-18"
 SAMUS = tuple(Client(f"fr.health.samu{number}0", vhosts=(HEALTH,)) for number in range(1, 5))
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.ci
+pytestmark = pytest.mark.long
 
 HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
 

@@ -16,7 +16,7 @@ mount -t tmpfs -o size=2m tmpfs /mnt || exit
 """
 
 
-@pytest.mark.ci
+@pytest.mark.long
 def test_starting_on_a_full_disk_leaves_no_truncated_bytecode_that_breaks_the_next_start(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

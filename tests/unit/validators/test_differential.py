@@ -89,6 +89,7 @@ def judge(name: str, case: UseCase, value: Any) -> str:
     return "accepted"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", FAMILIES)
 def test_fast_and_full_validation_agree_with_the_jsonschema_library_on_each_message_type(
     family: str, scale: Scale

@@ -71,7 +71,9 @@ def explains(change: FieldChange, fault: Fault, refusing: Pack) -> bool:
     return bool(change.field) and f"{path}.".startswith(f"{place}.")
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.ci) for n in range(1, 8))])
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 8))]
+)
 def test_each_fault_that_a_random_change_of_a_pack_causes_is_explained_by_the_diff(
     seed: int, tmp_path: Path
 ) -> None:

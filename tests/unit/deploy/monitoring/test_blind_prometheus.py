@@ -24,6 +24,7 @@ def only_pages(*names: str) -> list[dict[str, Any]]:
     return [{"expr": f"max by (alertname) ({paged})", "eval_time": "40m", "exp_samples": samples}]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("last", WELL)
 def test_a_prometheus_that_stops_storing_pages_only_as_blind_whichever_series_came_last(
     last: str, tmp_path: Path

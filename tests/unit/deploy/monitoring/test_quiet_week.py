@@ -134,9 +134,8 @@ def expect_pages(hub: SimulatedHub, folder: Path, *pages: dict[str, str]) -> Non
     tool("promtool", "test", "rules", folder / "story.yml", timeout_seconds=1800)
 
 
-@pytest.mark.parametrize(
-    "lasts_days", [False, pytest.param(True, marks=pytest.mark.long)], ids=("evening", "days")
-)
+@pytest.mark.long
+@pytest.mark.parametrize("lasts_days", [False, True], ids=("evening", "days"))
 def test_harmless_absences_bursts_and_invalid_messages_raise_no_page_and_no_flood_alert(
     hub: SimulatedHub, tmp_path: Path, lasts_days: bool, scale: Scale
 ) -> None:

@@ -137,6 +137,7 @@ UNSTEADY: Final[dict[str, Series]] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("story", UNSTEADY)
 def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(
     story: str, tmp_path: Path
@@ -172,6 +173,7 @@ ITS_DOING: Final[list[tuple[str, Series]]] = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_muted", [False, True])
 @pytest.mark.parametrize("alert, series", ITS_DOING)
 def test_alerts_caused_by_a_client_reach_the_on_call_unless_that_client_is_muted(

@@ -464,7 +464,7 @@ def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     assert outcomes["back"] > outcomes.total() / 2
 
 
-@pytest.mark.ci
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]]
 )

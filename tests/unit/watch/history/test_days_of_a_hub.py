@@ -84,7 +84,9 @@ def disturb(world: World, chance: random.Random) -> None:
         watch.lose_file()
 
 
-@pytest.mark.parametrize("number", [*range(12), 63, 76, 110, 114, 127])
+@pytest.mark.parametrize(
+    "number", [*(pytest.param(n, marks=pytest.mark.long) for n in range(12)), 63, 76, 110, 114, 127]
+)
 def test_each_count_and_each_period_is_true_whatever_stops_and_whichever_clock_jumps(
     tmp_path: Path, number: int
 ) -> None:

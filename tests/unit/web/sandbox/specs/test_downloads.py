@@ -56,6 +56,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
             yield other, changed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
 def test_the_downloadable_json_and_xml_schemas_accept_the_same_samples(
     config: Config, name: str

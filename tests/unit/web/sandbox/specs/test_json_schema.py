@@ -194,6 +194,7 @@ def test_a_field_that_is_named_like_an_annotation_is_kept(tmp_path: Path) -> Non
 # ---- vendors' tools ------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_ajv_loads_each_download_in_strict_mode_and_accepts_each_sample(
     tools: Path, downloads: dict[str, Any], samples: dict[str, list[Any]]
 ) -> None:
