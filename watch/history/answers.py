@@ -24,6 +24,7 @@ from watch.history.api import (
     MoreOutages,
     PastOutage,
     Times,
+    Topic,
     VersionUse,
 )
 from watch.history.calendar import day_of
@@ -31,7 +32,7 @@ from watch.history.days import BUCKET_SECONDS, SEPARATOR
 from watch.history.errors import most_frequent_errors, most_frequent_trial_errors, trial_counts
 from watch.history.periods import Periods, seconds_of, union
 from watch.history.reading import Reading, check_size
-from watch.history.rows import Messages
+from watch.history.rows import Deliveries, Groups, Messages, Sum, VhostUses
 from watch.history.selection import Selection
 from watch.history.tables import History
 from watch.history.timeline import Timeline
@@ -46,18 +47,11 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     changes = history.vendor_changes(reading.journal)
     selection = Selection(query, content, changes)
     timeline = Timeline(reading, now, {client: each[0].since for client, each in changes.items()})
-    messages = Messages(reading, selection)
     found = HistoryAnswer(
         missing=list(starmap(EpochPeriod, timeline.missing())),
         older_rules=list(starmap(EpochPeriod, timeline.older_rules)),
     )
-    if "rows" in query.topics:
-        found.rows = messages.rows(query.by, messages.is_sent_or_received)
-    if "days" in query.topics:
-        found.days = messages.rows(("day",), messages.is_sent_or_received)
-    if "sent_days" in query.topics:
-        is_same = selection.is_everybody and "days" in query.topics
-        found.sent_days = found.days if is_same else messages.rows(("day",), messages.is_sent)
+    deliveries = _sum_messages(reading, selection, query, found)
     if "lost_fields" in query.topics:
         found.lost_fields = _lost_fields(reading, selection, content)
     if "clients" in query.topics:
@@ -69,7 +63,7 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
                 to_inbox=to_inbox.get(each.client, Times()),
                 to_acknowledgement=to_answer.get(each.client, Times()),
             )
-            for each in _clients(reading, selection, content, messages, timeline)
+            for each in _clients(reading, selection, content, deliveries, timeline)
         ]
     if "outages" in query.topics:
         found.outages, found.more_outages = _outages(reading, selection)
@@ -80,14 +74,40 @@ def answer(history: History, query: HistoryQuery, content: Content, now: float) 
     if "trial" in query.topics:
         found.trial = trial_counts(reading, selection, content, day_of(now))
         found.trial_errors, found.trial_error_count = most_frequent_trial_errors(reading, selection)
-    if "vhosts" in query.topics:
-        found.vhosts = messages.vhost_use()
     if "versions" in query.topics:
         found.versions = _versions(reading, selection)
     if "vendors" in query.topics:
         every = (each for client in sorted(changes) for each in changes[client])
         found.vendors = [each for each in every if selection.has(each.client, each.vendor)]
     return found
+
+
+def _sum_messages(
+    reading: Reading, selection: Selection, query: HistoryQuery, found: HistoryAnswer
+) -> Deliveries:
+    """Fill in the topics that count messages, and return what the topic "clients" needs of them."""
+    messages = Messages(reading, selection)
+    deliveries = Deliveries()
+    uses = VhostUses()
+    groups: dict[Topic, Groups] = {}
+    if "rows" in query.topics:
+        groups["rows"] = Groups(messages, query.by)
+    if "days" in query.topics:
+        groups["days"] = Groups(messages, ("day",))
+    is_all_sent = selection.is_everybody and "days" in query.topics
+    if "sent_days" in query.topics and not is_all_sent:
+        groups["sent_days"] = Groups(messages, ("day",), only_sent=True)
+    sums: dict[Topic, Sum] = {**groups, "clients": deliveries, "vhosts": uses}
+    if asked := [each for topic, each in sums.items() if topic in query.topics]:
+        messages.feed(asked)
+
+    rows = {topic: each.rows() for topic, each in groups.items()}
+    found.rows = rows.get("rows", [])
+    found.days = rows.get("days", [])
+    if "sent_days" in query.topics:
+        found.sent_days = rows.get("sent_days", found.days)
+    found.vhosts = uses.rows()
+    return deliveries
 
 
 def _lost_fields(reading: Reading, selection: Selection, content: Content) -> list[LostField]:
@@ -102,10 +122,14 @@ def _lost_fields(reading: Reading, selection: Selection, content: Content) -> li
 
 
 def _clients(
-    reading: Reading, selection: Selection, content: Content, messages: Messages, timeline: Timeline
+    reading: Reading,
+    selection: Selection,
+    content: Content,
+    deliveries: Deliveries,
+    timeline: Timeline,
 ) -> Iterator[ClientHistory]:
     """Yield each client's figures, without its times."""
-    sent, received = messages.deliveries()
+    sent, received = deliveries.sent, deliveries.received
     presence = timeline.presence()
     shown = reading.of(date.min, reading.until).sums(days.CERTIFICATES)
     ends = {client: float(end) for client, end in sorted(shown, key=shown.__getitem__)}

@@ -1,11 +1,16 @@
-"""Sums the section `MESSAGES` into rows, grouped by any of a query's keys."""
+"""Sums the section `MESSAGES` into rows, grouped by any of a query's keys.
 
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Sequence
+A month of 3 000 clients has 270 000 keys, and to fetch and split them is most of a report's work.
+So `Messages.feed` reads each key once, for all the sums that a query asks for.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from datetime import date
 from functools import cached_property
+from itertools import chain
 from sys import intern
-from typing import Final
+from typing import Final, Protocol
 
 from watch.history import days
 from watch.history.api import GroupCounts, GroupKey, VhostUse
@@ -14,7 +19,8 @@ from watch.history.reading import Reading, check_size
 from watch.history.selection import Selection
 
 _Key = tuple[str, ...]
-_Test = Callable[[list[str]], bool]
+_Columns = tuple[Sequence[int], Sequence[int]]
+"""The numbers of some keys, and their values."""
 
 _CLIENT, _READER, _OUTCOME, _VENDOR, _READERS_VENDOR = 0, 2, 7, 8, 9
 _WHERE: Final = 10
@@ -28,6 +34,8 @@ _PLACES: Final = {
     "vendor": _VENDOR,
 }
 """Where a key of the section has each name."""
+_DELIVERED: Final = "delivered", ANSWERED
+"""How the outcomes of delivered messages and answers begin."""
 _COUNTS: Final = GroupCounts.__struct_fields__[1:]
 _COLUMNS: Final = {name: column for column, name in enumerate(_COUNTS)} | {
     ANSWERED: _COUNTS.index("delivered"),
@@ -37,8 +45,15 @@ _COLUMNS: Final = {name: column for column, name in enumerate(_COUNTS)} | {
 """The count of each outcome. A later release may have shared a day with further outcomes."""
 
 
+class Sum(Protocol):
+    def add(
+        self, number: int, parts: list[str], count: int, is_sent: bool, is_received: bool
+    ) -> None:
+        """Add the messages of one key. The flags say whether a selected client sent or got them."""
+
+
 class Messages:
-    """The messages of a reading. The methods raise TooLarge."""
+    """The messages of a reading. The journal's keys are numbered after the stored ones."""
 
     def __init__(self, reading: Reading, selection: Selection) -> None:
         self._reading = reading
@@ -48,107 +63,147 @@ class Messages:
     def _totals(self) -> list[int]:
         return self._reading.totals(days.MESSAGES)
 
-    def _parts(self, key: str) -> list[str]:
-        parts = key.split(days.SEPARATOR)
-        if len(parts) <= _VENDOR:
-            parts += map(self._selection.first_vendor, (parts[_CLIENT], parts[_READER]))
-        return parts
+    @cached_property
+    def _unfolded(self) -> dict[int, tuple[date, str, int]]:
+        return dict(enumerate(self._reading.unfolded_items(days.MESSAGES), len(self._totals)))
 
-    def is_sent(self, parts: list[str]) -> bool:
-        return self._selection.has(parts[_CLIENT], parts[_VENDOR])
+    @property
+    def key_count(self) -> int:
+        """No key has this number, or a higher one."""
+        return len(self._totals) + len(self._unfolded)
 
-    def is_received(self, parts: list[str]) -> bool:
-        return self._selection.has(parts[_READER], parts[_READERS_VENDOR])
+    def feed(self, sums: Sequence[Sum]) -> None:
+        """Add each key with a selected client to all `sums`. Raises TooLarge."""
+        selection = self._selection
+        is_sent = is_received = True
+        unfolded = ((number, key, count) for number, (_, key, count) in self._unfolded.items())
+        for number, key, count in chain(self._reading.stored_items(self._totals), unfolded):
+            parts = key.split(days.SEPARATOR)
+            if len(parts) <= _VENDOR:
+                parts += map(selection.first_vendor, (parts[_CLIENT], parts[_READER]))
+            if not selection.is_everybody:
+                is_sent = selection.has(parts[_CLIENT], parts[_VENDOR])
+                is_received = selection.has(parts[_READER], parts[_READERS_VENDOR])
+            if is_sent or is_received:
+                for each in sums:
+                    each.add(number, parts, count, is_sent, is_received)
 
-    def is_sent_or_received(self, parts: list[str]) -> bool:
-        return self._selection.is_everybody or self.is_sent(parts) or self.is_received(parts)
+    def by_day(self) -> Iterator[tuple[date, list[_Columns]]]:
+        """Yield the messages of each day of the period that has any, in order."""
+        reading = self._reading
+        unfolded = defaultdict[date, dict[int, int]](dict)
+        for number, (day, _, count) in self._unfolded.items():
+            unfolded[day][number] = count
+        for day in sorted(reading.days_with(days.MESSAGES)):
+            if reading.since <= day <= reading.until:
+                stored = reading.history.columns(days.MESSAGES, day, day)
+                columns: list[_Columns] = [(numbers, values) for _, numbers, values in stored]
+                yield day, [*columns, ([*unfolded[day]], [*unfolded[day].values()])]
 
-    def deliveries(self) -> tuple[dict[str, int], dict[str, int]]:
-        """Return the deliveries from and to each selected client, without answers."""
-        sent = defaultdict[str, int](int)
-        received = defaultdict[str, int](int)
-        for key, count in self._reading.items(days.MESSAGES, self._totals):
-            parts = self._parts(key)
-            if parts[_OUTCOME].startswith("delivered"):
-                if self.is_sent(parts):
-                    sent[parts[_CLIENT]] += count
-                if self.is_received(parts):
-                    received[parts[_READER]] += count
-        return sent, received
 
-    def vhost_use(self) -> list[VhostUse]:
-        """Return what each selected client sent and was delivered on each vhost."""
-        sent = Counter[tuple[str, str, str, str]]()
-        received = Counter[tuple[str, str, str, str]]()
-        for key, count in self._reading.items(days.MESSAGES, self._totals):
-            parts = self._parts(key)
-            client, _, reader, _, model, pack, readers_pack, outcome = parts[:_VENDOR]
-            vhost, readers_vhost, delivered_as = parts[_WHERE : _WHERE + 3] or ("", "", "")
-            is_delivered = outcome.startswith(("delivered", ANSWERED))
-            if (is_delivered or outcome == "refused") and self.is_sent(parts):
-                sent[client, vhost, pack, model] += count
-            if is_delivered and self.is_received(parts):
-                for each in delivered_as.split() or [model]:
-                    received[reader, readers_vhost, readers_pack, each] += count
-            check_size(max(len(sent), len(received)))
-        return [VhostUse(*key, sent[key], received[key]) for key in sorted({*sent, *received})]
+class Deliveries:
+    """The deliveries from and to each selected client, without answers."""
 
-    def rows(self, by: Sequence[GroupKey], passes: _Test) -> list[GroupCounts]:
-        """Return the messages whose keys pass a test, grouped and sorted."""
-        places = [_PLACES[name] for name in by if name != "day"]
-        groups: dict[_Key, int] = {}
+    def __init__(self) -> None:
+        self.sent = defaultdict[str, int](int)
+        self.received = defaultdict[str, int](int)
 
-        def cell_of(key: str) -> int:
-            """Return where a key counts in a list that has each group's counts in turn, or -1."""
-            parts = self._parts(key)
-            if parts[_OUTCOME] not in _COLUMNS or not passes(parts):
-                return -1
-            group = groups.setdefault(tuple(intern(parts[each]) for each in places), len(groups))
-            check_size(len(groups))
-            return group * len(_COUNTS) + _COLUMNS[parts[_OUTCOME]]
+    def add(
+        self, number: int, parts: list[str], count: int, is_sent: bool, is_received: bool
+    ) -> None:
+        if parts[_OUTCOME].startswith("delivered"):
+            if is_sent:
+                self.sent[parts[_CLIENT]] += count
+            if is_received:
+                self.received[parts[_READER]] += count
 
-        cells = [-1] * len(self._totals)
-        for number, key, _ in self._reading.stored_items(self._totals):
-            cells[number] = cell_of(key)
-        unfolded = defaultdict[date | None, list[tuple[int, int]]](list)
-        for day, key, count in self._reading.unfolded_items(days.MESSAGES):
-            unfolded[day if "day" in by else None].append((cell_of(key), count))
 
-        rows: list[GroupCounts] = []
-        for part in self._days() if "day" in by else [None]:
-            counts = [0] * (len(groups) * len(_COUNTS) + 1)  # the last takes what does not pass
-            for numbers, values in self._stored(part):
-                for number, value in zip(numbers, values, strict=True):
-                    counts[cells[number]] += value
-            for cell, value in unfolded[part]:
-                counts[cell] += value
-            for row in _rows_of(groups, counts):
-                if part:
-                    place = by.index("day")
-                    row.key = *row.key[:place], intern(part.isoformat()), *row.key[place:]
-                rows.append(row)
-                check_size(len(rows))
+class VhostUses:
+    """What each selected client sent and was delivered on each vhost."""
+
+    def __init__(self) -> None:
+        self._sent = defaultdict[tuple[str, str, str, str], int](int)
+        self._received = defaultdict[tuple[str, str, str, str], int](int)
+
+    def add(
+        self, number: int, parts: list[str], count: int, is_sent: bool, is_received: bool
+    ) -> None:
+        client, _, reader, _, model, pack, readers_pack, outcome = parts[:_VENDOR]
+        vhost, readers_vhost, delivered_as = parts[_WHERE : _WHERE + 3] or ("", "", "")
+        is_delivered = outcome.startswith(_DELIVERED)
+        if is_sent and (is_delivered or outcome == "refused"):
+            self._sent[client, vhost, pack, model] += count
+            check_size(len(self._sent))
+        if is_received and is_delivered:
+            for each in delivered_as.split() or (model,):
+                self._received[reader, readers_vhost, readers_pack, each] += count
+            check_size(len(self._received))
+
+    def rows(self) -> list[VhostUse]:
+        sent, received = self._sent, self._received
+        keys = sorted(sent | received)
+        return [VhostUse(*key, sent.get(key, 0), received.get(key, 0)) for key in keys]
+
+
+class Groups:
+    """The messages that the selected clients sent or received, grouped `by` some keys."""
+
+    def __init__(
+        self, messages: Messages, by: Sequence[GroupKey], *, only_sent: bool = False
+    ) -> None:
+        self._messages = messages
+        self._by = by
+        self._only_sent = only_sent
+        self._places = [_PLACES[name] for name in by if name != "day"]
+        self._groups: dict[_Key, int] = {}
+        """Where each group's counts begin in `_counts`."""
+        self._counts: list[int] = []
+        """The whole period's counts of each group in turn."""
+        self._cells = [-1] * messages.key_count if "day" in by else []
+        """Where the key with each number counts in such a list, or -1 if it does not."""
+
+    def add(
+        self, number: int, parts: list[str], count: int, is_sent: bool, is_received: bool
+    ) -> None:
+        column = _COLUMNS.get(parts[_OUTCOME])
+        if column is None or (self._only_sent and not is_sent):
+            return
+        key = tuple([parts[place] for place in self._places])
+        start = self._groups.get(key)
+        if start is None:
+            start = self._groups[tuple(map(intern, key))] = len(self._counts)
+            self._counts += [0] * len(_COUNTS)
+            check_size(len(self._groups))
+        self._counts[start + column] += count
+        if self._cells:
+            self._cells[number] = start + column
+
+    def rows(self) -> list[GroupCounts]:
+        """Return the groups that have messages, sorted. Raises TooLarge."""
+        rows = []
+        for row in self._daily_rows() if "day" in self._by else self._rows_of(self._counts):
+            rows.append(row)
+            check_size(len(rows))
         rows.sort(key=lambda row: row.key)
         return rows
 
-    def _days(self) -> list[date | None]:
-        reading = self._reading
-        found = reading.days_with(days.MESSAGES)
-        return [day for day in sorted(found) if reading.since <= day <= reading.until]
+    def _daily_rows(self) -> Iterator[GroupCounts]:
+        place = self._by.index("day")
+        cells = self._cells
+        for day, columns in self._messages.by_day():
+            counts = [0] * (len(self._counts) + 1)  # the last takes what does not count
+            for numbers, values in columns:
+                for number, value in zip(numbers, values, strict=True):
+                    counts[cells[number]] += value
+            name = day.isoformat()
+            for row in self._rows_of(counts):
+                row.key = *row.key[:place], name, *row.key[place:]
+                yield row
 
-    def _stored(self, day: date | None) -> Iterator[tuple[Sequence[int], Sequence[int]]]:
-        """Yield the numbers of keys and their values, of one day or else of the whole period."""
-        if day is None:
-            yield range(len(self._totals)), self._totals
-        else:
-            columns = self._reading.history.columns(days.MESSAGES, day, day)
-            yield from ((numbers, values) for _, numbers, values in columns)
-
-
-def _rows_of(groups: dict[_Key, int], counts: list[int]) -> Iterator[GroupCounts]:
-    for key, group in groups.items():
-        own = counts[group * len(_COUNTS) : (group + 1) * len(_COUNTS)]
-        if any(own):
-            row = GroupCounts(key, *own)
-            row.delivered += row.duplicates
-            yield row
+    def _rows_of(self, counts: list[int]) -> Iterator[GroupCounts]:
+        for key, start in self._groups.items():
+            own = counts[start : start + len(_COUNTS)]
+            if any(own):
+                row = GroupCounts(key, *own)
+                row.delivered += row.duplicates
+                yield row
