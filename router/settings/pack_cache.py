@@ -44,10 +44,21 @@ class PackCache:
         digest = pack_digest(folder)
         if self._loaded.get(name, ("", None))[0] != digest:
             self._loaded[name] = digest, _load(name, self._imported)
-        if applied_digest not in ("", digest):
-            if applied_digest == _digest(folder, sorted(folder.rglob("*.json"))):
-                digest = applied_digest
-        return digest, self._loaded[name][1]
+        return _as_applied(folder, digest, applied_digest), self._loaded[name][1]
+
+
+def checked_digest(name: str, imported: Path, applied_digest: str) -> str:
+    """Like `PackCache.load`, but return only the digest, and so compile nothing in advance."""
+    _load_uncompiled(name, imported)
+    folder = pack_folder(name, imported)
+    return _as_applied(folder, pack_digest(folder), applied_digest)
+
+
+def _as_applied(folder: Path, digest: str, applied_digest: str) -> str:
+    if applied_digest not in ("", digest):
+        if applied_digest == _digest(folder, sorted(folder.rglob("*.json"))):
+            return applied_digest
+    return digest
 
 
 def pack_of(config: Config, directory: Directory) -> Pack:
@@ -100,12 +111,17 @@ def _digest(folder: Path, json_files: Iterable[Path]) -> str:
 
 
 def _load(name: str, imported: Path) -> Pack:
+    pack = _load_uncompiled(name, imported)
+    pack.compile()
+    return pack
+
+
+def _load_uncompiled(name: str, imported: Path) -> Pack:
     folder = pack_folder(name, imported)
     try:
         pack = load_checked_pack(folder)
     except PackError as error:
         raise PacksError(*(f"model pack {name!r}: {fault}" for fault in error.faults)) from None
-    pack.compile()
     if faults := report_faults(pack):
         sentences = (sentence(fault, "en") for fault in faults)
         raise PacksError(

@@ -120,15 +120,23 @@ def pack_impact(
             if trial.refused:
                 breaking.setdefault(new_names.get(trial.model, trial.model), [])
 
+    users_of = defaultdict[str, dict[str, Client]](dict)
+    for client in users:
+        own = traffic[client.id]
+        for model in {each.model for each in own.uses} | {each.model for each in own.trials}:
+            users_of[model][client.id] = client
+
     models = []
     for model, rows in breaking.items():
         is_report = model == ERROR_REPORT and any(row.breaks_recipients for row in rows)
         all_messages = model in everywhere or is_report
-        names = {model, old_names.get(model, model)}
+        old_name = old_names.get(model, model)
+        names = {model, old_name}
+        breaks_senders = is_report or any(row.breaks_senders for row in rows)
         found = []
-        for client in users:
+        for client in users if all_messages else (users_of[model] | users_of[old_name]).values():
             own = traffic[client.id] if all_messages else traffic[client.id].of_models(names)
-            as_sender = is_report or any(row.breaks_senders for row in rows)
+            as_sender = breaks_senders
             if not (as_sender or refuses_any_model):
                 as_sender = any(trial.refused for trial in own.trials)
             as_recipient = _breaks_recipient(rows, client, vhost.name)

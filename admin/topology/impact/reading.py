@@ -23,7 +23,7 @@ from admin.topology.impact.results import DAYS, Impact
 from router.core.directory.clients import Client
 from router.core.directory.version import Content, Version
 from router.settings.config import Config
-from router.settings.pack_cache import PackCache, PacksError
+from router.settings.pack_cache import PacksError, checked_digest
 from router.settings.pack_folders import pack_folder, shipped_packs
 from watch.asking import EventsError
 from watch.history.api import HistoryAnswer, HistoryClient, HistoryQuery
@@ -66,14 +66,13 @@ def _pack_changes(
     config: Config, before: Version, wanted: Content
 ) -> tuple[list[PackChange], list[str]]:
     """Return the change of each vhost's pack, and the reasons to doubt the comparisons."""
-    packs = PackCache(config.packs.folder)
     doubts = []
 
     @cache
     def compared(old_pack: str, new_pack: str) -> tuple[list[FieldChange] | None, set[str]]:
         applied = before.pack_digests.get(old_pack, "")
         try:
-            digest, _ = packs.load(old_pack, applied)
+            digest = checked_digest(old_pack, config.packs.folder, applied)
         except PacksError:
             doubts.append(
                 f"the pack {old_pack} does not load on this machine, so it cannot be compared "
