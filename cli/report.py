@@ -123,8 +123,9 @@ def report(
             made = counts_report(watch, replace(query, by=keys))
             table = tables.table_of((*keys, *COUNTS), made.rows)
         else:
-            made = service_report(watch, query, now)
-            table = tables.SERVICE_TABLES[table_name or "days"](made)
+            name = table_name or "days"
+            made = service_report(watch, query, now, name if csv else table_name)
+            table = tables.SERVICE_TABLES[name](made)
     if json:
         print_json(made)
     elif csv:

@@ -49,16 +49,35 @@ _TOPICS: Final[tuple[Topic, ...]] = (
     "outages",
     "versions",
 )
+_TOPICS_OF_TABLE: Final[dict[str, tuple[Topic, ...]]] = {
+    "totals": ("days", "sent_days", "outages"),
+    "days": ("days", "sent_days"),
+    "models": ("rows",),
+    **dict.fromkeys(("times", "certificates"), ("clients",)),
+    **dict.fromkeys(("clients", "silent"), ("days", "clients")),
+    **dict.fromkeys(
+        ("hub_outages", "not_observed", "missing", "outage_totals", "outages"), ("outages",)
+    ),
+    **dict.fromkeys(("version_totals", "versions"), ("versions",)),
+    "lost_fields": ("lost_fields",),
+}
+"""What each of `tables.SERVICE_TABLES` is made from. Many need no count of messages."""
 _LEAST_SEEN_SECONDS: Final = 60.0
 """A day without a message is shown as zero only if the watch has seen this much of it."""
 
 
-def service_report(watch: HistoryClient, query: HistoryQuery, now: datetime) -> ServiceReport:
-    """Return the service report of the query's period and clients. Raises the errors of `ask`."""
-    answer = ask(watch, replace(query, topics=_TOPICS, by=("model",)))
+def service_report(
+    watch: HistoryClient, query: HistoryQuery, now: datetime, only_table: str | None = None
+) -> ServiceReport:
+    """Return the service report of the query's period and clients. Raises the errors of `ask`.
+
+    With `only_table`, use nothing of the result but that table and the fields of `BaseReport`.
+    """
+    topics = _TOPICS_OF_TABLE[only_table] if only_table else _TOPICS
+    answer = ask(watch, replace(query, topics=topics, by=("model",)))
     today = day_of(now.timestamp())
     present = answer
-    if query.until < today:
+    if query.until < today and "clients" in topics:
         # A certificate may have been renewed since the period.
         present = watch.history(replace(query, since=today, until=today, topics=("clients",)))
 

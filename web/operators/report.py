@@ -57,7 +57,7 @@ def _download(
     elif name in TRIAL_TABLES:
         table = TRIAL_TABLES[name](trial_report(watch, query), asked_language(request))
     else:
-        table = SERVICE_TABLES[name](service_report(watch, query, datetime.now(UTC)))
+        table = SERVICE_TABLES[name](service_report(watch, query, datetime.now(UTC), name))
     return download(name, period, table)
 
 

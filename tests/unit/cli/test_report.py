@@ -5,15 +5,18 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from admin.report.figures import rounded_share
+from admin.report.service import service_report
+from admin.report.tables import SERVICE_TABLES
 from cli.parts.terminal import CLOSED_PIPE
 from deploy.local.hubex_process import HUBEX
+from router.settings.config import load_config
 from tests.support.history import fill, refused, served
 from tests.support.reported_hub import (
     CONTENT,
@@ -31,6 +34,7 @@ from tests.support.reported_hub import (
 from tests.support.secret_files import secret_file
 from tests.support.shell import in_process
 from tests.support.web_server import config_without_hub
+from watch.history.api import HistoryClient, HistoryQuery
 from watch.history.calendar import start_of
 
 WEEK = ("--since", str(day(6)), "--until", str(day(1)))
@@ -231,6 +235,19 @@ def test_a_table_has_plain_numbers_with_a_decimal_comma_and_no_formula(config: s
         f"v2;1;0;{after_noon(1)};{A}",
         f"v3;1;1;{after_noon(1, 4)};{A}",
     ]
+
+
+@pytest.mark.parametrize("vendor", ["", "Acme"])
+@pytest.mark.parametrize(("since", "until"), [(6, 1), (2, 1), (4, 4)])
+def test_each_table_alone_is_the_same_as_in_the_whole_report(
+    config: str, since: int, until: int, vendor: str
+) -> None:
+    watch = HistoryClient(load_config(Path(config.removeprefix("--config=")), {}).watch)
+    query = HistoryQuery(day(since), day(until), vendor=vendor)
+    now = datetime.now(UTC)
+    whole = service_report(watch, query, now)
+    for name, table_of in SERVICE_TABLES.items():
+        assert table_of(service_report(watch, query, now, name)) == table_of(whole), name
 
 
 def test_a_table_is_also_printed_alone_for_a_terminal(config: str) -> None:
