@@ -56,7 +56,9 @@ OF_MODELS: Final = (
 """The commands whose work does not grow with the clients."""
 OF_WATCH: Final = (
     "report --since 30d",
+    "report --since 30d --csv --table clients",
     "report errors --since 30d",
+    "report errors --since 30d --trial",
     f"trace --from {traces.CLIENTS[0]} --since 30d",
 )
 """`history.py` and `traces.py` time more of these, on larger files."""
@@ -141,10 +143,11 @@ def test_benchmark_times_the_plan_for_an_empty_broker(
     benchmark.pedantic(run, rounds=ROUNDS)  # type: ignore[no-untyped-call]
 
 
+@pytest.mark.parametrize("clients", nation.SIZES)
 def test_benchmark_times_whom_a_change_of_pack_breaks(
-    benchmark: BenchmarkFixture, tmp_path: Path
+    benchmark: BenchmarkFixture, tmp_path: Path, clients: int
 ) -> None:
-    content = history.directory_of(1000)
+    content = history.directory_of(clients)
     file = tmp_path / "watch.sqlite"
     history.fill(file, day_of(time.time()), 31, content)
     before = next_version(None, content, by="bench", at=datetime.now(UTC))
@@ -156,20 +159,26 @@ def test_benchmark_times_whom_a_change_of_pack_breaks(
         impact = read_impact(load_config(tmp_path / "hubex.toml", {}), planned)
         assert len(impact.broken_by_packs()) == len(content.clients)
 
-    benchmark.group = f"commands, {len(content.clients)} clients"
+    benchmark.group = f"commands, {clients} clients"
     benchmark.name = "topology plan, whom a change of pack breaks"
     with served(file, tmp_path, content):
         benchmark.pedantic(run, rounds=ROUNDS)  # type: ignore[no-untyped-call]
 
 
+@pytest.fixture(scope="module", params=nation.SIZES)
+def watched_clients(request: pytest.FixtureRequest) -> int:
+    return int(request.param)
+
+
 @pytest.fixture(scope="module")
-def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+def watched(watched_clients: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """Yield a folder whose configuration names a watch with a month of history and traces."""
     folder = tmp_path_factory.mktemp("watch")
     file = folder / "watch.sqlite"
-    history.fill(file, day_of(time.time()), 30)
-    traces.fill(file, 30_000)
-    with served(file, folder, history.CONTENT), nation.absent_hub() as settings:
+    content = history.directory_of(watched_clients)
+    history.fill(file, day_of(time.time()), 30, content)
+    traces.fill(file, 100 * watched_clients)
+    with served(file, folder, content), nation.absent_hub() as settings:
         with (folder / "hubex.toml").open("a") as config:
             config.write(settings)
         yield folder
@@ -177,8 +186,8 @@ def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.mark.parametrize("command", OF_WATCH)
 def test_benchmark_times_a_command_that_asks_the_watch(
-    benchmark: BenchmarkFixture, watched: Path, command: str
+    benchmark: BenchmarkFixture, watched_clients: int, watched: Path, command: str
 ) -> None:
-    benchmark.group = f"commands, {len(history.CONTENT.clients)} clients"
+    benchmark.group = f"commands, {watched_clients} clients"
     benchmark.name = command
     benchmark.pedantic(run_hubex, (command, watched), rounds=ROUNDS)  # type: ignore[no-untyped-call]

@@ -4,6 +4,7 @@ The pages are handed the directory, and ask a served watch. Min is the time of a
 and Max usually that of the first one.
 """
 
+import asyncio
 import gzip
 import json
 import socket
@@ -12,6 +13,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
+from functools import cache
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Final
@@ -37,10 +39,15 @@ GETS: Final = (
     *("/", "/livez", "/pages/look.css", "/api/login", "/api/me", "/api/stories", "/packs"),
     *("/health", "/annuaire/health", "/annuaire/api/clients", "/annuaire/api/clients/15-15"),
     *("/api/overview", "/api/overview/counters", "/api/report?since=30d", "/api/errors?since=30d"),
+    *(
+        f"/api/report?since=30d&table={name}"
+        for name in ("clients", "outages", "errors", "trial_errors")
+    ),
     *("/api/operations?since=2592000", "/api/operations?id={id}"),
+    *("/api/operations?since=2592000&state=refused", "/api/openapi.json", "/rapport/"),
     *("/specs/", "/specs/data/protocol.json", "/specs/data/v2-v3.json"),
     *(f"/specs/data/v3/{name}.json" for name in ("models", "codes", "asyncapi")),
-    *(f"{OWN}/{name}" for name in ("peers", "facts", "kit", "robot", "messages")),
+    *(f"{OWN}/{name}" for name in ("peers", "facts", "kit", "robot", "stoppage", "messages")),
     *(f"{OWN}/{name}" for name in ("messages?words=nobody", "messages/{id}", "cases/{case}")),
     f"{OWN}/draft?to={nation.ROBOT}&story=fire-call&case={{case}}",
     *(f"{OWN}/recette{name}" for name in ("", "/runs/{run}", "/report.html?run={run}")),
@@ -82,11 +89,18 @@ def fill_sandbox(file: Path, count: int) -> MessageEvent:
 def serve(stack: ExitStack, config: Config) -> int:
     """Serve the pages without their background tasks, and return their port."""
     listening = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-    settings = uvicorn.Config(
-        lambda: application(config), factory=True, lifespan="off", ws="none", log_config=None
+    # The application's databases belong to the thread that first calls this.
+    app = cache(lambda: application(config))
+    server = uvicorn.Server(
+        uvicorn.Config(app, factory=True, lifespan="off", ws="none", log_config=None)
     )
-    server = uvicorn.Server(settings)
-    thread = threading.Thread(target=server.run, args=([listening],))
+
+    async def run() -> None:
+        await server.serve([listening])
+        async with app().router.lifespan_context(app()):
+            pass  # its end closes the databases
+
+    thread = threading.Thread(target=lambda: asyncio.run(run()))
     thread.start()
     stack.callback(thread.join)
     stack.callback(setattr, server, "should_exit", True)
@@ -107,7 +121,7 @@ def visitor(clients: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         return version
 
     watch_file = folder / "watch.sqlite"
-    history.fill(watch_file, day_of(time.time()), 30)
+    history.fill(watch_file, day_of(time.time()), 30, history.directory_of(clients))
     traces.fill(watch_file, EVENTS_PER_CLIENT * clients)
     with ExitStack() as stack:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
@@ -138,3 +152,12 @@ def test_benchmark_times_a_request_of_the_pages(
     benchmark.group = f"pages, {clients} clients"
     benchmark.name = path
     benchmark.pedantic(visitor.ask, (path, body), rounds=ROUNDS)  # type: ignore[no-untyped-call]
+
+
+def test_benchmark_times_the_names_of_all_clients(
+    benchmark: BenchmarkFixture, clients: int, visitor: Visitor
+) -> None:
+    body = "\n".join(nation.client_ids(clients)).encode()
+    benchmark.group = f"pages, {clients} clients"
+    benchmark.name = "/api/names"
+    benchmark.pedantic(visitor.ask, ("/api/names", body), rounds=ROUNDS)  # type: ignore[no-untyped-call]
