@@ -270,7 +270,7 @@ def _results(
 def _write_format(outcome: _Outcome, document: Document, form: Format, wanted: _Wanted) -> bytes:
     if form == "json":
         return convert_document(wanted.pack, document, form, wanted.rootless)
-    xml, lost = write_xml(document.json or b"", wanted.pack, document.whole)
+    xml, lost = write_xml(document.json or b"", wanted.pack, document.whole, parsed=document.value)
     outcome.say_fields("lost", lost)
     return xml
 

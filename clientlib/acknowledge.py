@@ -31,7 +31,7 @@ def answer_to(received: Summary, own_id: str, pack: Pack, *, refused: bool = Fal
     )
     return (
         acknowledgement(received, own_id, unique, now, "", refused)[1]
-        if pack.check_message(body)
+        if pack.validate_message(body).faults
         else body
     )
 

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from datetime import datetime
 from uuid import uuid4
 
-import orjson
 from msgspec import Struct
 
 from clientlib.compose import KIND_OF_ROOT, MessageIdentity, new_id, new_message
@@ -55,7 +54,7 @@ def _in_envelope(
         raise ClientError("a bare use case names no recipient: give --to")
     case = next(each for each in pack.manifest.use_cases if each.model in document.models)
     kind = KIND_OF_ROOT.get(case.root, "Report")
-    content = orjson.loads(document.json)
+    content = document.value
     try:
         message = new_message(identity, recipient, kind, "Actual", content, has_header=case.header)
     except ContentFaults as refused:

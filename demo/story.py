@@ -81,7 +81,7 @@ class Actor(Struct, frozen=True):
             is_json = self.party.client.wire_format is Format.JSON
             message = received.body if is_json else self.pack.xml.read_message(received.body).json
             if is_expected(summary(message)):
-                if self.pack.check_message(message):
+                if self.pack.validate_message(message).faults:
                     raise ClientError(f"{self.name} got a message that is not valid in its models")
                 vhost = self.party.login.vhost
                 self.handled.append(

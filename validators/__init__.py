@@ -1,7 +1,6 @@
 """Validates messages against a model pack (a set of schemas), and explains each error found.
 
-A validation error is called a fault here. Three engines share the work:
-docs/reference/validation.md#engines.
+A validation error is called a fault here. `packs.py` says which engine decides what.
 """
 
 from validators.accept import KnownWhole
@@ -10,7 +9,7 @@ from validators.faults import LEFT_OUT, ContentFaults, Fault
 from validators.loading import PackError, load_pack
 from validators.nomenclatures import RULE as NOMENCLATURE_RULE
 from validators.nomenclatures import field_of
-from validators.packs import Pack
+from validators.packs import Pack, Verdict
 from validators.reading import CROWDED, is_crowded_json
 from validators.sentences import Lang, error_cause, sentence
 from validators.xml import Unwritable, XmlReading
@@ -26,6 +25,7 @@ __all__ = [
     "Pack",
     "PackError",
     "Unwritable",
+    "Verdict",
     "XmlReading",
     "error_cause",
     "field_of",

@@ -6,8 +6,8 @@ the strings and the limits of numbers.
 The fast path never accepts an invalid message, but leaves some valid messages to the slow path:
 unknown fields of an open class, 1.0 for an integer, integers beyond 64 bits, 29 February.
 
-The function is generated as Python source without a loop over fields, and checks all date-times at
-once. Checking patterns inside the decoder would cost twice as much.
+The function is generated as Python source, because a loop over each class's fields would cost more
+than the decoding.
 """
 
 import re
@@ -32,10 +32,14 @@ The national models need a few hundred lines, with shared classes inlined.
 """
 
 _INT64: Final = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
-_DATE_TIME: Final = STRICT_WITHOUT_FRACTION.removeprefix(r"\A").removesuffix(r"\Z")
-_DATE_TIMES: Final = re.compile(rf"{_DATE_TIME}(?:\n{_DATE_TIME})*").fullmatch
-_DATE_TIME_LENGTH: Final = len("2024-01-31T12:00:00+01:00\n")
-_is_date_time: Final = re.compile(STRICT).match
+_match_date_time: Final = re.compile(STRICT).match
+_match_model_date_time: Final = re.compile(STRICT_WITHOUT_FRACTION).match
+
+Check = Callable[[Any, list[str]], bool]
+"""Returns whether a decoded Struct is valid, and adds to the list its unlisted codes.
+
+An unlisted code is one that the schema allows and the field's nomenclature lacks.
+"""
 
 
 class StructField(NamedTuple):
@@ -46,28 +50,14 @@ class StructField(NamedTuple):
     required: bool
 
 
-def are_date_times(texts: list[str]) -> bool:
-    """Return whether all texts are date-times in the national models' format.
-
-    They are matched joined by newlines, so the total length is checked too: one text might hold two
-    lines.
-    """
-    lines = "\n".join(texts)
-    return not texts or (
-        len(lines) + 1 == _DATE_TIME_LENGTH * len(texts) and _DATE_TIMES(lines) is not None
-    )
-
-
 class StructMaker:
     """Generates one Struct for each class of a model.
 
-    The types do not check patterns, dates and limits: `generate_check` does. With `listed`, a
-    string that uses a nomenclature accepts only its codes.
+    The types do not check patterns, dates and limits: `generate_check` does.
     """
 
-    def __init__(self, listed: bool = False) -> None:
+    def __init__(self) -> None:
         self._made: dict[int, Any] = {}
-        self._listed = listed
         self.fields: dict[int, list[StructField]] = {}
         """The fields of each class that has a Struct, by the node's id."""
 
@@ -75,7 +65,7 @@ class StructMaker:
         """Return the type that msgspec decodes a node into, or None if it needs the slow path."""
         match node:
             case Text():
-                return self._text(node)
+                return _text_type(node)
             case Number(integer):
                 # A double would round a large whole number, perhaps into its limits.
                 if integer:
@@ -92,24 +82,6 @@ class StructMaker:
                     self._made[id(node)] = None
                     self._made[id(node)] = self._struct(node)
                 return self._made[id(node)]
-
-    def binds(self, node: Text) -> bool:
-        """Return whether a string needs a check beyond its type: a pattern, a date or a length."""
-        return node.codes is None and not self._takes_its_list(node) and node.is_restricted
-
-    def _text(self, node: Text) -> Any:
-        if self._takes_its_list(node):
-            return _literal(sorted(node.nomenclature_codes or ()), node)
-        if node.codes is not None:
-            return _literal(node.codes, node) if node.is_restricted else Literal[node.codes]
-        return (
-            None
-            if node.date_time and node.pattern is not None and not _is_model_date_time(node)
-            else str
-        )
-
-    def _takes_its_list(self, node: Text) -> bool:
-        return self._listed and node.nomenclature_codes is not None
 
     def _struct(self, node: Object) -> Any:
         if not node.closed and not node.fields:
@@ -130,19 +102,35 @@ class StructMaker:
         return make_struct(node.name, fields)
 
 
-def _literal(codes: Iterable[str], node: Text) -> Any:
-    """Return a Literal of the codes that are valid for the field, or None if no code is valid.
+def _text_type(node: Text) -> Any:
+    """Return the type of a string field, or None if the field needs the slow path.
 
-    The Literal replaces the field's other checks.
+    The type of an enum replaces the field's other checks.
     """
-    fitting = tuple(code for code in codes if is_valid_text(code, node))
-    return Literal[fitting] if fitting else None
+    if node.codes is not None:
+        valid = _valid_codes(node.codes, node)
+        return Literal[valid] if valid else None
+    has_own_time_pattern = node.date_time and node.pattern and not _is_model_date_time(node)
+    return None if has_own_time_pattern else str
+
+
+def _valid_codes(codes: Iterable[str], node: Text) -> tuple[str, ...]:
+    """Return those codes of a field's own list that also satisfy its pattern and limits."""
+    return tuple(code for code in codes if not node.is_restricted or is_valid_text(code, node))
 
 
 def _is_model_date_time(node: Text) -> bool:
     return (
         node.date_time and node.pattern is not None and node.pattern.strip("^$") == MODEL_DATE_TIME
     )
+
+
+def _matcher_of(node: Text) -> Matcher | None:
+    if _is_model_date_time(node):
+        return _match_model_date_time
+    if node.pattern is not None:
+        return matcher(node.pattern)
+    return _match_date_time if node.date_time else None
 
 
 def _list_of(items: Any, low: int, high: int | None) -> Any:
@@ -166,9 +154,7 @@ def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
     )
 
 
-def generate_check(
-    due: Iterable[str], parts: Iterable[StructField], maker: StructMaker
-) -> Callable[[Any], bool]:
+def generate_check(due: Iterable[str], parts: Iterable[StructField], maker: StructMaker) -> Check:
     """Generate the function that finishes the validation of a decoded Struct.
 
     The function checks that the attributes `due` are set, and that the values in `parts` satisfy
@@ -177,35 +163,16 @@ def generate_check(
     """
     writer = _Writer(maker)
     try:
+        writer.add(0, "def check(value, unlisted):")
         for attribute in due:
             writer.add(1, f"if value.{attribute} is None: return False")
-        writer.add(1, "dates = []")
-        writer.add(1, "date = dates.append")
         writer.lines("value", parts, 1)
-        writer.add(1, "return are_date_times(dates)")
-        return _made(writer.source, writer.names)
+        writer.add(1, "return True")
+        exec("\n".join(writer.source), writer.names)
     except _TooLong, SyntaxError:
-        return lambda value: False
-
-
-def only_one(choices: Mapping[str, object]) -> Callable[[Any], Any]:
-    """Generate a function that finds which one of several attributes is set on a Struct.
-
-    The function returns that attribute's value in `choices`, or None unless exactly one is set.
-    """
-    lines = [" found = None"]
-    names = {}
-    for number, (attribute, choice) in enumerate(choices.items()):
-        names[f"choice_{number}"] = choice
-        again = "  if found is not None: return None\n" if number else ""
-        lines.append(f" if value.{attribute} is not None:\n{again}  found = choice_{number}")
-    return _made([*lines, " return found"], names)
-
-
-def _made(lines: Iterable[str], names: dict[str, Any]) -> Callable[[Any], Any]:
-    exec("\n".join(["def made(value):", *lines]), names)
-    made: Callable[[Any], Any] = names["made"]
-    return made
+        return lambda value, unlisted: False
+    check: Check = writer.names["check"]
+    return check
 
 
 class _TooLong(Exception):
@@ -217,10 +184,9 @@ class _Writer:
 
     def __init__(self, maker: StructMaker) -> None:
         self.source: list[str] = []
-        self.names: dict[str, Any] = {"are_date_times": are_date_times, "is_date": is_date}
+        self.names: dict[str, Any] = {"is_date": is_date}
         self._maker = maker
         self._bound: dict[int, bool] = {}
-        self._matchers: dict[Matcher, str] = {}
         self._variables = 0
 
     def lines(self, variable: str, parts: Iterable[StructField], depth: int) -> None:
@@ -236,16 +202,7 @@ class _Writer:
     def _value(self, variable: str, node: Node, depth: int) -> None:
         match node:
             case Text():
-                if _is_model_date_time(node):
-                    self.add(depth, f"date({variable})")
-                elif node.date_time or node.pattern is not None:
-                    match = self._name(
-                        _is_date_time if node.pattern is None else matcher(node.pattern)
-                    )
-                    self.add(depth, f"if {match}({variable}) is None: return False")
-                if node.date:
-                    self.add(depth, f"if not is_date({variable}): return False")
-                self._limits(f"len({variable})", node, depth)
+                self._text(variable, node, depth)
             case Number():
                 self._limits(variable, node, depth)
             case Array(items):
@@ -255,18 +212,34 @@ class _Writer:
             case Object():
                 self.lines(variable, self._maker.fields[id(node)], depth)
 
+    def _text(self, variable: str, node: Text, depth: int) -> None:
+        if node.nomenclature_codes is not None:
+            # A published code is checked here, once, and needs no other check in a message.
+            listed = self._name(frozenset(_valid_codes(node.nomenclature_codes, node)))
+            self.add(depth, f"if {variable} not in {listed}:")
+            depth += 1
+            self.add(depth, f"unlisted.append({variable})")
+        if node.codes is not None:
+            return
+        if (match := _matcher_of(node)) is not None:
+            self.add(depth, f"if {self._name(match)}({variable}) is None: return False")
+        if node.date:
+            self.add(depth, f"if not is_date({variable}): return False")
+        self._limits(f"len({variable})", node, depth)
+
     def _limits(self, measure: str, node: Text | Number, depth: int) -> None:
         for limit in node.limits:
             self.add(depth, f"if not {measure} {limit.kind.sign} {limit.number!r}: return False")
 
     def _is_bound(self, node: Node) -> bool:
-        """Return whether the node contains a pattern, a date or a limit."""
+        """Return whether the node contains a pattern, a date, a limit or a nomenclature."""
         if isinstance(node, Number):
             return bool(node.limits)
         if isinstance(node, Array):
             return self._is_bound(node.items)
         if isinstance(node, Text):
-            return self._maker.binds(node)
+            has_own_checks = node.codes is None and node.is_restricted
+            return has_own_checks or node.nomenclature_codes is not None
         if not isinstance(node, Object):
             return False
         if id(node) not in self._bound:
@@ -275,9 +248,10 @@ class _Writer:
             )
         return self._bound[id(node)]
 
-    def _name(self, match: Matcher) -> str:
-        name = self._matchers.setdefault(match, f"match_{len(self._matchers)}")
-        self.names[name] = match
+    def _name(self, constant: object) -> str:
+        """Return a name by which the generated function can refer to an object."""
+        name = f"constant_{len(self.names)}"
+        self.names[name] = constant
         return name
 
     def _variable(self) -> str:
@@ -300,11 +274,15 @@ class KnownWhole(tuple[str, ...]):
     __slots__ = ()
 
 
-class _Case:
-    """One type of content on the fast path.
+class Accepted(msgspec.Struct, frozen=True, gc=False):
+    """A valid content: the model of each element, and whether a nomenclature lacks a code in it."""
 
-    `matches(message)` checks its required header and its values.
-    """
+    models: tuple[str, ...]
+    has_unlisted_codes: bool
+
+
+class _Case:
+    """One type of content on the fast path. `check` takes the `message` object that holds it."""
 
     def __init__(
         self, model: str, due: list[str], parts: list[StructField], maker: StructMaker
@@ -316,7 +294,7 @@ class _Case:
         self._maker = maker
 
     @cached_property
-    def matches(self) -> Callable[[Any], bool]:
+    def check(self) -> Check:
         return generate_check(self._due, self._parts, self._maker)
 
 
@@ -333,15 +311,13 @@ def _noted(struct: Any, note: Callable[[Any], None]) -> Any:
 class Acceptor:
     """Validates the raw `content` of a message on the fast path. Not thread-safe."""
 
-    def __init__(
-        self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False
-    ) -> None:
+    def __init__(self, header: Object, use_cases: Mapping[str, tuple[str, bool, Object]]) -> None:
         """Build one decoder for all types of content.
 
         `use_cases` maps each root element to its model name, whether it has a header, and its
-        class. With `listed`, a string that uses a nomenclature accepts only its codes.
+        class.
         """
-        maker = StructMaker(listed)
+        maker = StructMaker()
         header_types = {name: maker.type_of(node) for name, node in header.fields.items()}
         usable = all(header_types[name] is not None for name in header.required)
         fields = {
@@ -356,41 +332,43 @@ class Acceptor:
             f"f{at}" for at, name in enumerate(fields) if name in header.required
         ]
         self._made: list[Any] = []
-        cases: dict[str, _Case] = {}
+        """The use cases and `message` objects of one content, in the order in which they end."""
+        self._cases: dict[type, _Case] = {}
         for root, (model, headed, node) in use_cases.items():
             struct_type = maker.type_of(node)
             if struct_type is not None and root not in fields and (usable or not headed):
-                attribute = f"f{len(fields)}"
-                whole = [*parts, StructField(attribute, node, True)]
-                cases[attribute] = _Case(model, required_attributes if headed else [], whole, maker)
-                fields[root] = (_noted(struct_type, self._made.append), False)
+                whole = [*parts, StructField(f"f{len(fields)}", node, True)]
+                noted = _noted(struct_type, self._made.append)
+                self._cases[noted] = _Case(
+                    model, required_attributes if headed else [], whole, maker
+                )
+                fields[root] = (noted, False)
         wrapped = _noted(make_struct("Message", fields), self._made.append)
         for name in ("message", "embeddedJsonContent", "jsonContent"):
             wrapped = make_struct(name, {name: (wrapped, True)})
         self._decode = msgspec.json.Decoder(Annotated[list[wrapped], Meta(min_length=1)]).decode  # type: ignore[valid-type]
-        self._case_of = only_one(cases)
 
-    def accept(self, content: bytes | msgspec.Raw) -> tuple[str, ...] | None:
-        """Return the model name of each content element, or None if the slow path must decide.
-
-        This method never raises.
-        """
+    def accept(self, content: bytes | msgspec.Raw) -> Accepted | None:
+        """Accept a valid content, or return None if the slow path must decide. Never raises."""
         try:
             # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none
             # is skipped here.
-            elements = self._decode(content)
-            # each element has one message and one use case; more means a duplicate field
-            if len(self._made) != 2 * len(elements):
-                return None
+            element_count = len(self._decode(content))
+            made = self._made.copy()
         except msgspec.DecodeError, ValueError, RecursionError:
             return None
         finally:
             self._made.clear()
+
+        # Each element must have given one use case and then one message. Anything else means that a
+        # use case is missing or that there are two, or that a field occurs twice.
+        if len(made) != 2 * element_count:
+            return None
         models: tuple[str, ...] = ()
-        for element in elements:
-            message = element.f0.f0.f0
-            case = self._case_of(message)
-            if case is None or not case.matches(message):
+        unlisted: list[str] = []
+        for at in range(0, len(made), 2):
+            case = self._cases.get(type(made[at]))
+            if case is None or not case.check(made[at + 1], unlisted):
                 return None
             models = (*models, case.model) if models else case.alone
-        return models
+        return Accepted(models, bool(unlisted))

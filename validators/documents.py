@@ -9,11 +9,10 @@ names the model.
 from typing import Any, Final, Literal
 
 import msgspec
-import orjson
 
 from validators.faults import ContentFaults, Fault
 from validators.manifest import UseCase
-from validators.packs import Pack
+from validators.packs import Pack, Verdict
 from validators.reading import BYTE_ORDER_MARK, CROWDED, is_crowded_json, json_of, parse
 from validators.sentences import Lang, explanation
 from validators.xml import in_elements
@@ -26,8 +25,8 @@ class Document(msgspec.Struct, frozen=True):
     """A validated file.
 
     `models` has the model of each content element, guessed if the file is invalid. `json` is its
-    JSON text including the root, or None if it could not be parsed. `whole` says that the file was
-    read as a message with its envelope.
+    JSON text including the root, or None if it could not be parsed, and `value` is that text in
+    parsed form. `whole` says that the file was read as a message with its envelope.
     """
 
     format: Format
@@ -36,6 +35,7 @@ class Document(msgspec.Struct, frozen=True):
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
     json: bytes | None
+    value: Any = None
 
 
 class UnknownModel(Exception):
@@ -70,7 +70,9 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
         value = parse(body)
         if rootless is None:
             return _json(pack, body, value)
-        return _case(pack, rootless, value, json_of({rootless.root: value}), "$")
+        rooted = {rootless.root: value}
+        text = json_of(rooted)
+        return _document(pack.use_cases[rootless.root].validate(value), text, rooted)
     except ContentFaults as refused:
         form = format_of(body)
         return Document(
@@ -95,11 +97,12 @@ def convert_document(
 
     JSON output omits the root element if the document's use case is `rootless`.
     """
-    text = document.json or b""
-    if to == "json":
-        bare = rootless is not None and not document.whole and document.models == (rootless.model,)
-        return json_of(orjson.loads(text)[rootless.root]) if bare and rootless is not None else text
-    return pack.xml.write_message(text) if document.whole else pack.xml.write_case(text)
+    if to == "xml":
+        write = pack.xml.write_parsed if document.whole else pack.xml.write_case
+        return write(document.value)
+    if rootless is not None and not document.whole and document.models == (rootless.model,):
+        return json_of(document.value[rootless.root])
+    return document.json or b""
 
 
 def validation_result(document: Document, lang: Lang) -> dict[str, Any]:
@@ -119,25 +122,21 @@ def _describe_fault(fault: Fault, lang: Lang) -> dict[str, str]:
 def _json(pack: Pack, text: bytes, value: Any) -> Document:
     if isinstance(value, dict) and len(value) == 1:
         ((root, body),) = value.items()
-        cases = {case.root: case for case in pack.manifest.use_cases}
-        if root in cases:
-            return _case(pack, cases[root], body, text, f"$.{root}")
+        if root in pack.use_cases:
+            return _document(pack.use_cases[root].validate(body, f"$.{root}"), text, value)
         if isinstance(body, dict):
-            return Document(
-                "json", False, (), (Fault("$", "use_case", ", ".join(cases), "none"),), (), text
-            )
-    return Document("json", True, *pack.judge_message(text, value), text)
+            unknown_root = Fault("$", "use_case", ", ".join(pack.use_cases), "none")
+            return _document(Verdict((), (unknown_root,)), text, value)
+    return _document(pack.validate_message(text, value), text, value, whole=True)
 
 
-def _case(pack: Pack, case: UseCase, body: Any, text: bytes, path: str) -> Document:
-    faults = pack.check_case(case.root, body, path)
-    warnings = () if faults else pack.warnings_of_case(case.root, body, path)
-    return Document("json", False, (case.model,), faults, warnings, text)
+def _document(verdict: Verdict, text: bytes, value: Any, *, whole: bool = False) -> Document:
+    return Document("json", whole, verdict.models, verdict.faults, verdict.warnings, text, value)
 
 
 def _xml(pack: Pack, body: bytes) -> Document:
     reading, whole = pack.xml.read_file(body)
-    found = _json(pack, reading.json, orjson.loads(reading.json))
+    found = _json(pack, reading.json, reading.value)
     root = pack.manifest.envelope.root if whole else ""
     faults = in_elements(reading.all_faults(found.faults), root)
     warnings = () if faults else in_elements((*reading.warnings, *found.warnings), root)

@@ -6,16 +6,24 @@ A message must hold exactly one use case, identified by its root element. A mess
 is refused, even if one of them is valid. The header is required if the use case has one. Extra
 fields are accepted where the models allow them: beside the use case in `message`, and beside
 `message`.
+
+Four engines apply a schema's rules (docs/reference/validation.md#engines). The first two can only
+accept, and only the last two can refuse:
+
+1. msgspec checks the types, the required fields and the enums (`accept.py`).
+2. A generated function checks the patterns, dates and limits. What passes both is valid.
+3. For any other message, a walk along the schema's tree lists the faults (`explain.py`).
+4. If the walk finds none, fastjsonschema has the last word (`model_validator.py`).
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 
-from validators.accept import Acceptor
+from validators.accept import Accepted, Acceptor
 from validators.code_maps import CodeMaps
 from validators.explain import collect, find_faults
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
@@ -26,34 +34,49 @@ from validators.nomenclatures import ListedCode, NomenclatureIndex
 from validators.reading import parse
 from validators.renames import Renames
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
-from validators.xml import XmlForm, XmlReading
+from validators.xml import XmlForm
 
 
-class Model(NamedTuple):
-    """One model: its name, its tree of nodes, and its slow-path validator."""
+class Verdict(msgspec.Struct, frozen=True, gc=False):
+    """The result of a validation. `models` names the type of each element, such as "RC-EDA".
 
-    name: str
-    node: Object
-    valid: ModelValidator
-
-
-class Verdict(NamedTuple):
-    """The result of validating a whole message. With `faults`, the `models` are a guess."""
+    With `faults`, the `models` are a guess, and there are no `warnings` about unlisted codes.
+    """
 
     models: tuple[str, ...]
     faults: tuple[Fault, ...] = ()
     warnings: tuple[Fault, ...] = ()
 
 
+class Model:
+    """One model: its name, its tree of nodes, and its slow-path validator."""
+
+    def __init__(self, name: str, node: Object, valid: ModelValidator) -> None:
+        self.name = name
+        self.node = node
+        self.valid = valid
+
+    @cached_property
+    def nomenclatures(self) -> NomenclatureIndex:
+        return NomenclatureIndex([self.node])
+
+    def validate(self, value: Any, path: str = "$") -> Verdict:
+        """Validate a parsed use case that has no envelope and no header, and lies at `path`."""
+        if not self.valid(value):
+            return Verdict(
+                (self.name,), find_faults(value, self.node, path) or _unnamed(self, path)
+            )
+        warnings: list[Fault] = []
+        self.nomenclatures.warnings(value, self.node, path, warnings)
+        return Verdict((self.name,), warnings=tuple(warnings))
+
+
 class _Content(msgspec.Struct):
     content: msgspec.Raw
 
 
-_Accept = Callable[[bytes | msgspec.Raw], tuple[str, ...] | None]
-
-
 class Pack:
-    """Validates messages against one model pack. Bad input raises only `ContentFaults`.
+    """Validates messages against one model pack. Bad input raises nothing.
 
     Decoders, validators and XML tables are built when they are first needed, or by `compile`.
     """
@@ -85,9 +108,10 @@ class Pack:
         self._envelope = envelope
         self._content = content
         self._header = header
-        self._use_cases = use_cases
+        self.use_cases = use_cases
+        """The model of each type of content, by its root element."""
         self._headed = frozenset(case.root for case in manifest.use_cases if case.header)
-        self._accept_by_root: dict[str, _Accept] = {}
+        self._acceptor_by_root: dict[str, Acceptor] = {}
 
     @cached_property
     def xml(self) -> XmlForm:
@@ -95,126 +119,102 @@ class Pack:
         return XmlForm(self.manifest, *self.classes())
 
     @cached_property
-    def _accept(self) -> _Accept:
-        return self._fast_path(self._use_cases, listed=False)
+    def _acceptor(self) -> Acceptor:
+        return self._build_acceptor(self.use_cases)
 
-    @cached_property
-    def _accept_listed(self) -> _Accept:
-        return self._fast_path(self._use_cases, listed=True)
-
-    @cached_property
-    def _watch(self) -> NomenclatureIndex:
-        return NomenclatureIndex(model.node for model in (self._header, *self._use_cases.values()))
-
-    def _fast_path(self, roots: Iterable[str], *, listed: bool) -> _Accept:
+    def _build_acceptor(self, roots: Iterable[str]) -> Acceptor:
         cases = {
-            root: (self._use_cases[root].name, root in self._headed, self._use_cases[root].node)
+            root: (self.use_cases[root].name, root in self._headed, self.use_cases[root].node)
             for root in roots
         }
-        return Acceptor(self._header.node, cases, listed).accept
+        return Acceptor(self._header.node, cases)
 
     def compile(self) -> None:
         """Build now all that the router uses, so that no message waits for it."""
-        _ = self._accept, self._accept_listed, self._watch, self.xml
-        for model in (self._envelope, self._content, self._header, *self._use_cases.values()):
-            _ = model.valid.function
+        self._acceptor_by_root = dict.fromkeys(self.use_cases, self._acceptor)
+        _ = self.xml
+        for model in (self._envelope, self._content, self._header, *self.use_cases.values()):
+            _ = model.valid.function, model.nomenclatures
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
         """Return the schema trees of the envelope, the header, and each type of content.
 
         The types of content are keyed by their root element.
         """
-        cases = {root: model.node for root, model in self._use_cases.items()}
+        cases = {root: model.node for root, model in self.use_cases.items()}
         return self._envelope.node, self._header.node, cases
 
     def class_of(self, root: str) -> Object | None:
         """Return the schema tree of the content with this root element, if the pack has one."""
-        model = self._use_cases.get(root)
+        model = self.use_cases.get(root)
         return None if model is None else model.node
 
-    def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
-        """Validate the content, and return each element's type, such as "RC-EDA" (a case).
+    def validate_content(self, content: bytes | msgspec.Raw) -> Verdict:
+        """Validate the raw JSON of an envelope's field `content`."""
+        accepted = self._acceptor.accept(content)
+        if accepted is not None and not accepted.has_unlisted_codes:
+            return Verdict(accepted.models)
+        try:
+            value = parse(content)
+            if accepted is not None:
+                return Verdict(accepted.models, warnings=self._warnings_in({"content": value}))
+            marked = mark_duplicates(bytes(content), value)
+        except ContentFaults as unreadable:
+            return Verdict((), unreadable.faults)
+        duplicates = self._repeats({"content": marked})
+        return self._validate_slowly({"content": value}, self._content, duplicates)
 
-        `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults, with the
-        faults, if the content is invalid.
-        """
-        return self._accept(content) or self._check_slowly(content)
+    def validate_message(self, body: bytes, value: Any = None) -> Verdict:
+        """Validate a whole JSON message. The envelope's faults come first.
 
-    def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
-        """Return the content's models and its warnings about codes, or raise ContentFaults.
-
-        The results are those of `check` and `warnings`, but most messages are decoded only once.
-        """
-        models = self._accept_listed(content)
-        return (models, ()) if models is not None else (self.check(content), self.warnings(content))
-
-    def judge_message(self, body: bytes, value: Any) -> Verdict:
-        """Validate a whole message, given as its text and as the `value` that `parse` made of it.
-
-        The faults are those of `check_message`. Only what this message's type needs is built.
+        `value` is the parsed `body`, if the caller has it. Only the decoder that this type of
+        message needs is built, which spares a command most of its start.
         """
         try:
+            value = parse(body) if value is None else value
             duplicates = self._repeats(mark_duplicates(body, value))
-            models = None if duplicates else self._accept_message(body, value)
-            if models is not None:
-                return Verdict(models)
-            models = self._models_of(value, self._envelope, duplicates)
-        except ContentFaults as refused:
-            return Verdict(self.models_in(value), refused.faults)
-        return Verdict(models, warnings=self._warnings_in(value))
+        except ContentFaults as unreadable:
+            return Verdict(self.models_in(value), unreadable.faults)
+        accepted = None if duplicates else self._accept_message(body, value)
+        if accepted is None:
+            return self._validate_slowly(value, self._envelope, duplicates)
+        warnings = self._warnings_in(value) if accepted.has_unlisted_codes else ()
+        return Verdict(accepted.models, warnings=warnings)
 
-    def _accept_message(self, body: bytes, value: Any) -> tuple[str, ...] | None:
-        """Return the models of a valid message without warnings, or None if that is not certain."""
+    def _accept_message(self, body: bytes, value: Any) -> Accepted | None:
         roots = {root for _, message in _messages(value) for root in self._cases_in(message)}
         if len(roots) != 1 or find_faults(value, self._envelope.node):
             return None
         (root,) = roots
-        if root not in self._accept_by_root:
-            self._accept_by_root[root] = self._fast_path(roots, listed=True)
+        if root not in self._acceptor_by_root:
+            self._acceptor_by_root[root] = self._build_acceptor(roots)
         try:
             content = msgspec.json.decode(body, type=_Content).content
         except RecursionError:
             return None
-        return self._accept_by_root[root](content)
+        return self._acceptor_by_root[root].accept(content)
 
-    def check_message(self, body: bytes) -> tuple[Fault, ...]:
-        """Return all faults of a whole message, the envelope's first."""
-        try:
-            value = parse(body)
-            self._models_of(value, self._envelope, self._repeats(mark_duplicates(body, value)))
-        except ContentFaults as refused:
-            return refused.faults
-        return ()
+    def _validate_slowly(
+        self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
+    ) -> Verdict:
+        """Validate a parsed message, or an object with only its `content`.
 
-    def warnings(self, content: bytes | msgspec.Raw) -> tuple[Fault, ...]:
-        """Return a warning for each code of a valid content that is not in its code list.
-
-        `content` and the paths are as in `check`. Unparsable content has no warnings.
+        What the fast path has not accepted is nearly always invalid, so the walk comes first.
         """
-        try:
-            return self._warnings_in({"content": parse(content)})
-        except ContentFaults:
-            return ()
+        models = self.models_in(value)
+        if faults := self._faults(value, outline, duplicates):
+            return Verdict(models, faults)
+        if outline.valid(value) and all(self._is_valid(each) for _, each in _messages(value)):
+            return Verdict(models, warnings=self._warnings_in(value))
+        return Verdict(models, _unnamed(outline, "$"))
 
     def _warnings_in(self, value: Any) -> tuple[Fault, ...]:
         found: list[Fault] = []
         for path, message in _messages(value):
-            self._watch.warnings(message, self._header.node, path, found)
+            self._header.nomenclatures.warnings(message, self._header.node, path, found)
             for root, model in self._cases_in(message).items():
-                self._watch.warnings(message[root], model.node, field_path(path, root), found)
-        return tuple(found)
-
-    def check_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """Return all validation errors of a parsed content of the type `root`, found at `path`."""
-        model = self._use_cases[root]
-        if model.valid(body):
-            return ()
-        return find_faults(body, model.node, path) or (Fault(path, "model", model.name, "object"),)
-
-    def warnings_of_case(self, root: str, body: Any, path: str) -> tuple[Fault, ...]:
-        """Return a warning for each code in one parsed content that is not in its code list."""
-        found: list[Fault] = []
-        self._watch.warnings(body, self._use_cases[root].node, path, found)
+                case_path = field_path(path, root)
+                model.nomenclatures.warnings(message[root], model.node, case_path, found)
         return tuple(found)
 
     def models_in(self, value: Any) -> tuple[str, ...]:
@@ -225,32 +225,8 @@ class Pack:
             for model in self._cases_in(message).values()
         )
 
-    def all_faults(self, reading: XmlReading) -> tuple[Fault, ...]:
-        """Return all faults of a message read from XML, beginning with the XML-specific ones."""
-        return reading.all_faults(self.check_message(reading.json))
-
-    def _check_slowly(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
-        value = parse(content)
-        duplicates = self._repeats({"content": mark_duplicates(bytes(content), value)})
-        return self._models_of({"content": value}, self._content, duplicates)
-
     def _repeats(self, value: Any) -> tuple[Fault, ...]:
-        return tuple(repeats(value, frozenset(self._use_cases)))
-
-    def _models_of(
-        self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
-    ) -> tuple[str, ...]:
-        """Return the model name of each message in a value.
-
-        Raises ContentFaults if the value is invalid or has duplicate fields. What the fast path
-        has not accepted is nearly always invalid, so the faults are looked for first.
-        """
-        if faults := self._faults(value, outline, duplicates):
-            raise ContentFaults(faults)
-        if outline.valid(value) and all(self._is_valid(each) for _, each in _messages(value)):
-            return self.models_in(value)
-        # The message is refused even if no fault can be named; the tests know of no such case.
-        raise ContentFaults((Fault("$", "model", outline.name, "object"),))
+        return tuple(repeats(value, frozenset(self.use_cases)))
 
     def _is_valid(self, message: dict[str, Any]) -> bool:
         return all(
@@ -259,7 +235,7 @@ class Pack:
         )
 
     def _cases_in(self, message: dict[str, Any]) -> dict[str, Model]:
-        return {root: model for root, model in self._use_cases.items() if root in message}
+        return {root: model for root, model in self.use_cases.items() if root in message}
 
     def _faults(
         self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
@@ -277,13 +253,18 @@ class Pack:
         present = self._cases_in(message)
         if len(present) != 1:
             findings.add(
-                path, "use_case", ", ".join(self._use_cases), "several" if present else "none"
+                path, "use_case", ", ".join(self.use_cases), "several" if present else "none"
             )
         has_only_header = not present and not message.keys().isdisjoint(self._header.node.fields)
         if has_only_header or not self._headed.isdisjoint(present):
             collect(message, self._header.node, path, findings)
         for root, model in present.items():
             collect(message[root], model.node, field_path(path, root), findings)
+
+
+def _unnamed(model: Model, path: str) -> tuple[Fault, ...]:
+    """Return the fault of a value that only fastjsonschema refuses. The tests know of none."""
+    return (Fault(path, "model", model.name, "object"),)
 
 
 def _messages(value: Any) -> Iterator[tuple[str, dict[str, Any]]]:

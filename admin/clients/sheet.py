@@ -119,7 +119,7 @@ def sample_for(
     )
     _, answer = acknowledgement(summary(answered), client.id, unique, now, step="")
     for kind, body in ((names.MESSAGE, case), (names.ACK, answer)):
-        if not pack.check_message(body):
+        if not pack.validate_message(body).faults:
             return SampleMessage(
                 kind, body if client.wire_format is Format.JSON else pack.xml.write_message(body)
             )

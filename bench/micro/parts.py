@@ -157,7 +157,7 @@ def validator(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     contents = [
         bytes(msgspec.json.decode(delivery.body, type=Content).content) for delivery in messages
     ]
-    return lambda: [in_use.pack.judge(content) for content in contents]
+    return lambda: [in_use.pack.validate_content(content) for content in contents]
 
 
 def decision(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:

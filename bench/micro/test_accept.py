@@ -23,12 +23,8 @@ SAMPLES = {
 }
 BODIES = 200
 """The number of different bodies of each model, so that no branch predictor learns one body."""
-CHECKERS = ("hubex check", "hubex judge", "orjson + fastjsonschema", "orjson + jsonschema-rs")
-"""The validators to compare.
-
-`check` only validates. `judge`, which the router calls, also finds codes that are not in their code
-list.
-"""
+CHECKERS = ("hubex", "orjson + fastjsonschema", "orjson + jsonschema-rs")
+"""The validators to compare. That of hubex also finds codes that are not in their code list."""
 
 REFUSALS = (ContentFaults, JsonSchemaValueException, ValidationError)
 
@@ -51,7 +47,12 @@ def checkers(model: str) -> dict[str, Callable[[bytes], Any]]:
     pack = load_pack(PACK)
     (case,) = [case for case in pack.manifest.use_cases if case.model == model]
     others: dict[str, Check] = rivals(PACK, pack.manifest, case)
-    return {"hubex check": pack.check, "hubex judge": pack.judge, **others}
+
+    def validate(content: bytes) -> None:
+        if faults := pack.validate_content(content).faults:
+            raise ContentFaults(faults)
+
+    return {"hubex": validate, **others}
 
 
 def spoiled(content: bytes) -> bytes:

@@ -9,6 +9,7 @@ from router.conversions.context import Element, find_messages
 from router.conversions.whitelist import safe_name
 from validators import Pack, Unwritable
 from validators.documents import judge
+from validators.reading import parse
 from validators.xml import MAX_WRITTEN_BYTES
 
 _LINE_BREAK: Final = re.compile("[\x0b\x0c]")
@@ -35,12 +36,12 @@ def write_xml(
     A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
     U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which
     the sender knows the message. Raises Unwritable if these repairs are not enough, and its
-    subclass TooLong if the XML exceeds `max_bytes`. `parsed` is the parsed form of a whole
-    message, if the caller has it.
+    subclass TooLong if the XML exceeds `max_bytes`. `parsed` is the parsed form of `text`, if
+    the caller has it.
     """
-    write = pack.xml.write_message if is_whole else pack.xml.write_case
+    write = pack.xml.write_parsed if is_whole else pack.xml.write_case
     try:
-        return pack.xml.write_parsed(parsed, max_bytes) if parsed else write(text, max_bytes), ()
+        return write(parsed or parse(text), max_bytes), ()
     except Unwritable as error:
         if error.faults[0].rule not in _REPAIRABLE:
             raise
@@ -57,7 +58,7 @@ def write_xml(
         raise unwritable from None
     if judge(pack, repaired).faults:  # for example, the empty list was required
         raise unwritable
-    return write(repaired, max_bytes), tuple(lost)
+    return write(document, max_bytes), tuple(lost)
 
 
 def _repair(value: Any, path: str, lost: dict[str, None]) -> Any:

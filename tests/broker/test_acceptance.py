@@ -427,7 +427,7 @@ def test_a_case_in_the_medical_format_sent_to_the_fire_service_is_refused_as_unr
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     header = {name: value for name, value in inner(body).items() if name != "createCase"}
-    node = hub.pack._use_cases["createCaseHealth"].node
+    node = hub.pack.use_cases["createCaseHealth"].node
     body["content"][0]["jsonContent"]["embeddedJsonContent"]["message"] = {
         **header,
         "createCaseHealth": full(node, Random(1)),

@@ -103,7 +103,7 @@ class Software:
         this root."""
         text = self.party.take(kind).body
         text = self.pack.xml.read_message(text).json if self.is_nexsis else text
-        assert self.pack.check_message(text) == ()
+        assert self.pack.validate_message(text).faults == ()
         whole = json.loads(text)
         assert root in inner(whole), whole
         return whole["distributionID"], {root: inner(whole)[root]}

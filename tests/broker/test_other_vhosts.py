@@ -86,7 +86,7 @@ def taken(party: Party, kind: str = "message") -> tuple[Body, Body, dict[str, An
     """The next message, valid in its recipient's models: the whole, its use case, its AMQP
     headers."""
     arrived = party.take(kind)
-    assert party._pack.check_message(arrived.body) == ()
+    assert party._pack.validate_message(arrived.body).faults == ()
     whole = json.loads(arrived.body)
     return (
         whole,

@@ -198,7 +198,7 @@ def test_uploaded_message_content_without_an_envelope_is_wrapped_in_an_envelope(
 ) -> None:
     case = inner(message(A, A2))["createCase"]
     body = json.dumps({"createCase": case}).encode()
-    content = pack().xml.write_case(body) if form == "xml" else body
+    content = pack().xml.write_case({"createCase": case}) if form == "xml" else body
     page.set_input_files(
         "input[type=file]", {"name": f"case.{form}", "mimeType": "text/plain", "buffer": content}
     )

@@ -20,6 +20,7 @@ from router.core.routing.parking import park
 from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, report_for, rules
+from validators import Verdict
 
 FRAME_BYTES = 4096
 CHANNEL = 1
@@ -120,4 +121,4 @@ def _is_a_report(body: bytes) -> None:
     text = body if body[:1] == b"{" else pack().xml.read_message(body).json
     read = fast_read(text)
     assert read is not None and read[0].distributionKind == "Error"
-    assert pack().judge(read[0].content)[0] == ("RS-ERROR",)
+    assert pack().validate_content(read[0].content) == Verdict(("RS-ERROR",))

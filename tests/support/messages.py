@@ -163,7 +163,7 @@ def forms_of_the_sample(pack: Pack) -> dict[str, tuple[bytes, tuple[str, ...]]]:
         "whole.json": (sample_case(), ()),
         "whole.xml": (pack.xml.write_message(sample_case()), ()),
         "bare.json": (bare, ()),
-        "bare.xml": (pack.xml.write_case(bare), ()),
-        "byte-order-mark.xml": (codecs.BOM_UTF8 + pack.xml.write_case(bare), ()),
+        "bare.xml": (pack.xml.write_case(use_case), ()),
+        "byte-order-mark.xml": (codecs.BOM_UTF8 + pack.xml.write_case(use_case), ()),
         "rootless.json": (orjson.dumps(use_case["createCase"]), ("--model", "RC-EDA")),
     }

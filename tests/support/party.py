@@ -158,7 +158,7 @@ class Party:
         )
         body = msgspec.json.decode(text)
         error = error_of(body)
-        assert self._pack.check_message(text) == ()
+        assert self._pack.validate_message(text).faults == ()
         assert error["errorCode"] == {"statusCode": code, "statusString": STATUS[code]}, error
         missing = [word for word in words if word not in error["errorCause"]]
         assert not missing, f"the cause does not name {missing}: {error['errorCause']}"

@@ -64,7 +64,7 @@ def saved_samples(sender: str, recipient: str, folder: str = ".") -> list[Saved]
         kind = KIND_OF_ROOT.get(next(iter(use_case)), "Report")
         whole = stories.wrap(use_case, pack(), sender, recipient, kind)
         texts = {"json": json.dumps(json.loads(whole), ensure_ascii=False, indent=1)}
-        if not pack().check_message(whole):
+        if not pack().validate_message(whole).faults:
             texts["xml"] = pack().xml.write_message(whole).decode().replace("><", ">\n<", 1)
         for form, text in texts.items():
             for way, save in SAVINGS.items():

@@ -129,5 +129,9 @@ def test_the_sample_messages_in_the_french_tutorial_are_valid() -> None:
     case, acknowledgement = (
         block.removeprefix("```json").removesuffix("```").encode() for block in blocks
     )
-    assert pack().check_message(case) == pack().check_message(acknowledgement) == ()
+    assert (
+        pack().validate_message(case).faults
+        == pack().validate_message(acknowledgement).faults
+        == ()
+    )
     assert json.loads(case)["distributionID"].encode() in acknowledgement

@@ -2,8 +2,6 @@
 
 from typing import Final
 
-import orjson
-
 from validators import Lang, Pack
 from validators.case.fold import contradictions_within
 from validators.documents import Document
@@ -21,9 +19,9 @@ def contradictions_in(
     the file: they are XPath for XML, and lack the content's root element if the JSON file
     `is_rootless`.
     """
-    if document.faults or document.json is None:
+    if document.faults:
         return []
-    message = orjson.loads(document.json)
+    message = document.value
 
     def path_in_file(path: str) -> str:
         if document.format == "xml":

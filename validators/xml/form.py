@@ -30,8 +30,8 @@ class XmlReading(msgspec.Struct, frozen=True):
     json: bytes
     faults: tuple[Fault, ...]
     warnings: tuple[Fault, ...]
-    value: Any = None
-    """The parsed form of `json`, if that is a whole message."""
+    value: Any
+    """The parsed form of `json`."""
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
         """Return the XML faults, then the schema faults `judged` that have another path or rule."""
@@ -62,17 +62,10 @@ class XmlForm:
         """
         return self._read(body, self._whole)[0]
 
-    def read_case(self, body: bytes) -> XmlReading:
-        """Read XML content that has no envelope into `{"<root>": {…}}`.
-
-        Raises like `read_message`.
-        """
-        return self._read(body, self._cases)[0]
-
     def read_file(self, body: bytes) -> tuple[XmlReading, bool]:
         """Read a whole message or bare content, and return also whether it is a whole message.
 
-        Raises like `read_message`.
+        Bare content is read into `{"<root>": {…}}`. Raises like `read_message`.
         """
         return self._read(body, self._whole_or_bare)
 
@@ -80,7 +73,7 @@ class XmlForm:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
         return self.write_parsed(parse_json(body), max_bytes)
 
-    def write_parsed(self, message: Any, max_bytes: int) -> bytes:
+    def write_parsed(self, message: Any, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Like `write_message`, for a message that is parsed already."""
         return self._writer.write(self._root.name, message, max_bytes)
 
@@ -90,9 +83,8 @@ class XmlForm:
         parsed = build_tree(screen(body), self._root.namespace, keep_blanks=True)
         return copy_fields(parsed.root, self._root, max_bytes)
 
-    def write_case(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
-        """Convert content that has no envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""
-        value = parse_json(body)
+    def write_case(self, value: Any, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
+        """Convert parsed content without envelope, `{"<root>": {…}}`, to XML. Raises Unwritable."""
         if not isinstance(value, dict) or len(value) != 1 or not value.keys() <= self._cases.keys():
             raise Unwritable("use_case", ", ".join(self._cases), "none")
         ((root, case),) = value.items()
@@ -148,4 +140,5 @@ class XmlForm:
             json = msgspec.json.encode(value)
         if slot is self._root:
             return XmlReading(json, faults, warnings, value), True
-        return XmlReading(b'{"%s":%s}' % (slot.name.encode(), json), faults, warnings), False
+        rooted = b'{"%s":%s}' % (slot.name.encode(), json)
+        return XmlReading(rooted, faults, warnings, {slot.name: value}), False

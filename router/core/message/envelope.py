@@ -383,7 +383,8 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
             result.warnings = mapped.warnings + result.warnings
             result.parsed = mapped.value
         return result
-    return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), pack, explain)
+    faults = mapped.all_faults(pack.validate_message(mapped.json, mapped.value).faults)
+    return _refused(mapped.json, fast_read(mapped.json), faults, pack, explain)
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
@@ -415,31 +416,39 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
             quick[0] if quick else None,
             faults=(CROWDED,),
         )
-    faults: Sequence[Fault] = ()
-    plain = plain_read(text)
-    if plain is not None:
-        try:
-            return ValidMessage(*plain, *pack.judge(plain[0].content), text)
-        except ContentFaults as refused:
-            faults = refused.faults
-    quick = fast_read(text)
-    if quick is None or not is_plain(text, quick[0].content):
-        faults = ()  # `plain_read` sliced out something other than the content
-    elif plain is None:
-        try:
-            return ValidMessage(*quick, *pack.judge(quick[0].content), text)
-        except ContentFaults as refused:
-            faults = refused.faults
-    if not faults or faults[0].rule in _NO_JSON:  # its line would count from the content's start
-        faults = pack.check_message(text) or faults
+    quick = plain_read(text)
+    verdict = None if quick is None else pack.validate_content(quick[0].content)
+    if verdict is None or _is_unparsable(verdict.faults):
+        # `plain_read` may have sliced out something other than the content.
+        quick = fast_read(text)
+        is_usual = quick is not None and is_plain(text, quick[0].content)
+        verdict = pack.validate_content(quick[0].content) if quick and is_usual else None
+    if quick is not None and verdict is not None and not verdict.faults:
+        return ValidMessage(*quick, verdict.models, verdict.warnings, text)
+
+    faults = () if verdict is None else verdict.faults
+    if not faults or _is_unparsable(faults):  # its line would count from the content's start
+        faults = pack.validate_message(text).faults or faults
     if faults:
         return _refused(text, quick, faults, pack, explain)
+    return _read_unusual(text, pack, explain)
+
+
+def _read_unusual(text: bytes, pack: Pack, explain: Explain) -> ValidMessage | Unread:
+    """Read a body that the pack accepts, but whose envelope the fast parsers do not."""
     slow = slow_read(text)
     if slow is None:
         return Unread(
             Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None
         )
-    return ValidMessage(*slow, *pack.judge(slow[0].content), text, has_usual_envelope=False)
+    verdict = pack.validate_content(slow[0].content)
+    if verdict.faults:
+        return _refused(text, slow, verdict.faults, pack, explain)
+    return ValidMessage(*slow, verdict.models, verdict.warnings, text, has_usual_envelope=False)
+
+
+def _is_unparsable(faults: Sequence[Fault]) -> bool:
+    return bool(faults) and faults[0].rule in _NO_JSON
 
 
 def _refused(
@@ -449,7 +458,7 @@ def _refused(
     pack: Pack,
     explain: Explain,
 ) -> Unread:
-    code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
+    code = Code.UNRECOGNIZED_MESSAGE_FORMAT if _is_unparsable(faults) else Code.INVALID_MESSAGE
     envelope = None if quick is None else quick[0]
     if envelope is None:
         reference = reference_id(text)

@@ -71,8 +71,8 @@ def report_faults(pack: Pack) -> tuple[Fault, ...]:
     try:
         pack.xml.write_message(body)
     except Unwritable as error:
-        return pack.check_message(body) or error.faults
-    return pack.check_message(body)
+        return pack.validate_message(body).faults or error.faults
+    return pack.validate_message(body).faults
 
 
 def report_body(

@@ -13,7 +13,7 @@ from router.cause import BrokenRule
 from router.core.directory.clients import Format
 from router.core.message.envelope import Unread, ValidMessage, read_json, read_xml
 from router.core.message.invalid_bodies import name_repeated_elements, rules_broken_on_trial
-from validators import ContentFaults, Fault, Pack
+from validators import Fault, Pack
 
 PASSED: Final = "passed"
 REFUSED: Final = "refused"
@@ -61,8 +61,4 @@ def _faults_in(
     if not valid.has_usual_envelope:
         result = read_json(body, pack)
         return result.faults if isinstance(result, Unread) else None
-    try:
-        pack.check(valid.envelope.content)
-    except ContentFaults as refused:
-        return refused.faults
-    return None
+    return pack.validate_content(valid.envelope.content).faults or None

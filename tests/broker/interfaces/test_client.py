@@ -108,14 +108,14 @@ def test_the_send_and_recv_commands_exchange_a_message_and_its_acknowledgement(
     assert got.returncode == 0, got.stderr
     line, body, answered = got.stdout.splitlines()
     assert f"  RC-EDA  Report  {identifier}  from {S}" in line
-    assert hub.pack.check_message(body.encode()) == ()
+    assert hub.pack.validate_message(body.encode()).faults == ()
     assert summary(body.encode()).recipient == recipient
     answer = answered.split("RC-REF ")[1].split()[0]
     assert answer.startswith(f"{recipient}_")
     back = recv(hub, S, "--count", "1", "--body", "--ack")
     line, body = back.stdout.splitlines()
     assert f"{S}.in.ack  RC-REF  Ack  {answer}  from {recipient}  (RECU {identifier})" in line
-    assert hub.pack.check_message(body.encode()) == ()
+    assert hub.pack.validate_message(body.encode()).faults == ()
 
 
 def test_the_send_command_delivers_each_form_that_validate_accepts(

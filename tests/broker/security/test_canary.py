@@ -74,7 +74,7 @@ def valid(body: Body, pack: Pack) -> Body:
         if key == "language":
             continue
         before, container[key] = container[key], spoil(container[key])
-        if pack.check_message(encoded(body)):
+        if pack.validate_message(encoded(body)).faults:
             container[key] = before
         else:
             found += 1

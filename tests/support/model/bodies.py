@@ -131,7 +131,7 @@ def read(payload: bytes, inbox: Inbox) -> Read:
     name = VHOSTS[inbox.vhost].pack
     is_xml = payload.startswith(b"<")
     text = _pack(name).xml.read_message(payload).json if is_xml else payload
-    if _pack(name).check_message(text):
+    if _pack(name).validate_message(text).faults:
         raise Violation(
             "a client can read what it gets", f"{' '.join(inbox)} got {payload[:2000]!r}"
         )

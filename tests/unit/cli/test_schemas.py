@@ -15,7 +15,7 @@ from router.settings.pack_folders import pack_folder, shipped_packs
 from tests.support.audit import actions_in
 from tests.support.shell import exit_status
 from tests.unit.validators.published_form import published, written, xsds
-from tests.unit.validators.support import content_bytes, own_message
+from tests.unit.validators.support import content_bytes, own_message, valid
 from validators import load_pack
 
 Shell = Callable[..., tuple[int, list[str], list[str]]]
@@ -121,7 +121,7 @@ def test_schemas_import_creates_a_usable_model_pack(
         "  namespaces of 23 use cases, from the XSDs",
         "  61 nomenclatures, from the shipped pack v3: the release has none",
     ]
-    assert load_pack(target).check(content_bytes(own_message())) == ("RC-EDA",)
+    assert valid(content_bytes(own_message()), load_pack(target)).models == ("RC-EDA",)
     assert sorted(path.name for path in target.parent.iterdir()) == ["models-26.1"]
     packs = PackCache(load_config(None, {}).packs.folder)
     assert [packs.load(name)[1].name for name in ("models-26.1", "v1")] == ["models-26.1", "v1"]
@@ -319,7 +319,7 @@ def test_schemas_import_takes_each_nomenclature_from_the_release_or_else_from_th
     risks = [(each.code, each.label) for each in made.nomenclatures["HubSante.risque"]]
     assert risks == [("R01", "Feu"), ("R98", "Fumée épaisse")]
     case = {"qualification": {"riskThreat": [{"code": "R98"}, {"code": "R02"}]}}
-    (warning,) = made.warnings_of_case("createCase", case, "$")
+    (warning,) = made.use_cases["createCase"].validate(case).warnings
     assert warning.path == "$.qualification.riskThreat[1].code"
 
 

@@ -45,19 +45,19 @@ def test_acknowledging_a_message_without_sender_or_id_raises_an_error(received: 
 def test_an_acknowledgement_is_valid_in_each_schema_version(pack: str, step: str) -> None:
     in_use, message = load_pack(shipped_packs() / pack), summary(sample_case())
     answer = answer_to(message, "fr.health.hub.samu050", in_use)
-    assert in_use.check_message(answer) == ()
+    assert in_use.validate_message(answer).faults == ()
     assert summary(answer).about == f"{step}{message.distribution_id}"
 
 
 def test_the_sample_emergency_case_is_schema_valid() -> None:
-    assert load_pack(shipped_packs() / "v3").check_message(sample_case()) == ()
+    assert load_pack(shipped_packs() / "v3").validate_message(sample_case()).faults == ()
 
 
 def test_the_sample_emergency_case_is_still_valid_with_a_new_id_and_addresses() -> None:
     assert (
-        load_pack(shipped_packs() / "v3").check_message(
-            fresh_body(sample_case(), "fr.health.a", "fr.health.b")
-        )
+        load_pack(shipped_packs() / "v3")
+        .validate_message(fresh_body(sample_case(), "fr.health.a", "fr.health.b"))
+        .faults
         == ()
     )
 
@@ -65,5 +65,5 @@ def test_the_sample_emergency_case_is_still_valid_with_a_new_id_and_addresses() 
 def test_the_acknowledgement_of_the_sample_emergency_case_is_schema_valid() -> None:
     received = summary(sample_case())
     _, body = acknowledgement(received, "fr.health.hub.samu050", "1", datetime.now(UTC))
-    assert load_pack(shipped_packs() / "v3").check_message(body) == ()
+    assert load_pack(shipped_packs() / "v3").validate_message(body).faults == ()
     assert summary(body).use_case == "RC-REF"

@@ -10,7 +10,7 @@ import orjson
 import schemas
 from examples import MESSAGES
 from tests.support.needs import optional
-from validators import ContentFaults, Fault, Pack, load_pack
+from validators import Fault, Pack, Verdict, load_pack
 
 PACKS = ("v1", "v2", "v3")
 PACK_FOLDER = Path(schemas.__file__).parent / "v3"
@@ -72,25 +72,35 @@ def content_bytes(value: Any) -> bytes:
 
 
 def accept(content: bytes, name: str = "v3") -> tuple[str, ...] | None:
-    """Return the result of the fast path alone."""
-    return pack(name)._accept(content)
+    """Return the models that the fast path alone finds."""
+    accepted = pack(name)._acceptor.accept(content)
+    return None if accepted is None else accepted.models
+
+
+@cache
+def slow_pack(name: str = "v3") -> Pack:
+    """Return a pack whose fast path accepts no content."""
+    slow = load_pack(PACK_FOLDER.with_name(name))
+    slow._acceptor = slow._build_acceptor(())
+    return slow
 
 
 def slow(content: bytes, name: str = "v3") -> tuple[str, ...] | tuple[Fault, ...]:
-    """Return the result of the slow path alone: the models, or the faults."""
-    try:
-        return pack(name)._check_slowly(content)
-    except ContentFaults as refused:
-        return refused.faults
+    """Return the result of the slow path alone: the faults, or else the models."""
+    verdict = slow_pack(name).validate_content(content)
+    return verdict.faults or verdict.models
+
+
+def valid(content: bytes, of: Pack | None = None) -> Verdict:
+    """Return the verdict on a content, which must be valid."""
+    verdict = (of or pack()).validate_content(content)
+    assert verdict.faults == ()
+    return verdict
 
 
 def faults_of(content: bytes, name: str = "v3") -> tuple[Fault, ...]:
     """Return the faults of a content, or () if it is accepted."""
-    try:
-        pack(name).check(content)
-    except ContentFaults as refused:
-        return refused.faults
-    return ()
+    return pack(name).validate_content(content).faults
 
 
 def at(faults: tuple[Fault, ...]) -> set[tuple[str, str]]:

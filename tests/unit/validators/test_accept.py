@@ -7,15 +7,13 @@ import msgspec
 import pytest
 
 from tests.support.waiting import no_stall
-from tests.unit.validators.support import dumped, own_bodies, own_message, pack, wrapped
-from validators import ContentFaults
+from tests.unit.validators.support import dumped, own_bodies, own_message, pack, slow_pack, wrapped
 from validators.accept import (
     MODEL_DATE_TIME,
+    Accepted,
     Acceptor,
     StructMaker,
-    are_date_times,
     generate_check,
-    only_one,
 )
 from validators.model import Array, Boolean, Node, Number, Object, Text
 
@@ -30,7 +28,7 @@ def decodes(node: Node, text: bytes) -> bool:
         value = msgspec.json.decode(b'{"held":%s}' % text, type=made)
     except msgspec.DecodeError, ValueError:
         return False
-    return generate_check([], maker.fields[id(holder)], maker)(value)
+    return generate_check([], maker.fields[id(holder)], maker)(value, [])
 
 
 def test_the_fast_validator_allows_absent_optional_fields_but_never_null() -> None:
@@ -75,25 +73,11 @@ def test_the_fast_validator_checks_date_times_and_defers_those_with_a_custom_pat
     assert not decodes(Text(pattern="^2024", date_time=True), b'"2024-01-31T00:00:00Z"')
 
 
-def test_batch_date_time_validation_finds_an_invalid_value_in_any_position() -> None:
+def test_the_fast_validator_finds_an_invalid_date_time_in_any_position() -> None:
     one = "2024-01-31T12:00:00+01:00"
-    assert are_date_times([]) and are_date_times([one]) and are_date_times([one] * 50)
-    for wrong in (
-        "",
-        "\n",
-        f"{one}\n",
-        f"\n{one}",
-        f"{one}\n{one}",
-        one[:-1],
-        f"{one}0",
-        one.replace("31", "32"),
-    ):
-        for texts in ([wrong], [one, wrong], [wrong, one], [one, wrong, one], [wrong, wrong]):
-            assert not are_date_times(texts), texts
-    assert not are_date_times([one[:12], f"{one[12:]}\n{one}"]) and not are_date_times(
-        [f"{one}\n{one[:5]}", one[5:]]
-    )
     stamp = Text(pattern=MODEL_DATE_TIME, date_time=True)
+    for wrong in ("", f"{one}\n", f"\n{one}", one[:-1], f"{one}0", one.replace("31", "32")):
+        assert not decodes(stamp, dumped(wrong)), wrong
     holder = Object(
         "times", {"must": stamp, "may": stamp, "many": Array(stamp)}, frozenset(("must",))
     )
@@ -121,15 +105,6 @@ def test_the_fast_validator_checks_string_patterns_in_nested_objects_and_lists()
             outer, (place % '"xy"').encode()
         )
     assert decodes(outer, b'{"one":{"free":"xy"}}')
-
-
-def test_the_oneof_check_returns_a_choice_only_when_exactly_one_is_present() -> None:
-    made = msgspec.defstruct(
-        "Made", [("a", int | None, None), ("b", int | None, None), ("c", int | None, None)]
-    )
-    choose = only_one({"a": "A", "c": "C"})
-    assert (choose(made(a=0)), choose(made(c=1)), choose(made(b=1, c=1))) == ("A", "C", "C")
-    assert choose(made()) is choose(made(b=1)) is choose(made(a=1, c=1)) is None
 
 
 @pytest.mark.parametrize("width, depth", ((2, 20), (1, 40), (1, 120)))
@@ -162,6 +137,12 @@ def test_the_fast_validator_does_not_accept_an_invalid_child_in_a_recursive_sche
     assert not decodes(node, b'{"child": {"name": 1}}')
 
 
+def accepting(header, use_cases):
+    """Return a function that gives the models that the fast path finds in a content, or None."""
+    acceptor = Acceptor(header, use_cases)
+    return lambda content: (accepted := acceptor.accept(content)) and accepted.models
+
+
 def content(message: bytes) -> bytes:
     return b'[{"jsonContent":{"embeddedJsonContent":{"message":%s}}}]' % message
 
@@ -170,9 +151,9 @@ def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_
     header = Object("header", {"may": Text(), "id": Text()}, frozenset(("id",)), closed=False)
     leaf = Object("leaf", {"x": Number()})
     anything = Object("any", closed=False)
-    accept = Acceptor(
+    accept = accepting(
         header, {"a": ("A", True, leaf), "b": ("B", False, leaf), "c": ("C", False, anything)}
-    ).accept
+    )
     assert accept(content(b'{"id":"1","a":{}}')) == ("A",)
     assert accept(content(b'{"b":{"x":1}}')) == ("B",)
     assert accept(content(b'{"b":{}}')[:-1] + b"," + content(b'{"id":"","a":{}}')[1:]) == ("B", "A")
@@ -189,6 +170,10 @@ def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_
         b'{"id":"1","a":null}',
     ):
         assert accept(content(left)) is None, left
+    # Two elements with two use cases between them, but not one each.
+    none, both = content(b"{}"), content(b'{"id":"1","a":{},"b":{}}')
+    for first, second in ((none, both), (both, none)):
+        assert accept(first[:-1] + b"," + second[1:]) is None
     for left in (b"", b"[]", b"{}", b"[null]", b'[{"jsonContent":{}}]', b"[" * 100_000):
         assert accept(left) is None
 
@@ -196,7 +181,7 @@ def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_
 def test_the_fast_validator_does_not_accept_a_message_type_whose_header_it_cannot_check() -> None:
     leaf = Object("leaf", {"x": Number()})
     header = Object("header", {"id": Object("any", closed=False)}, frozenset(("id",)), closed=False)
-    accept = Acceptor(header, {"a": ("A", True, leaf), "b": ("B", False, leaf)}).accept
+    accept = accepting(header, {"a": ("A", True, leaf), "b": ("B", False, leaf)})
     assert accept(content(b'{"a":{}}')) is None
     assert accept(content(b'{"b":{}}')) == ("B",)
 
@@ -210,7 +195,7 @@ def test_the_fast_validator_rejects_invalid_utf8_at_any_position(spoiled: bytes)
         try:
             changed.decode()
         except UnicodeDecodeError:
-            assert pack()._accept(changed) is None and pack()._accept_listed(changed) is None, at
+            assert pack()._acceptor.accept(changed) is None, at
 
 
 # ---- nomenclatures -------------------------------------------------------------------------------
@@ -234,20 +219,17 @@ UNLISTED = ("no code of any list", "C99.99.99", "L99.99.99", "R99", "M99.99")
 
 
 def test_fast_and_full_validation_give_the_same_errors_and_warnings() -> None:
-    """Replace each string of each sample in turn: `judge` must equal `check` plus `warnings`."""
+    """Replace each string of each sample in turn: the fast path must change no verdict."""
     warned = clean = 0
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         for place in _texts(whole["content"]):
             for text in UNLISTED:
                 raw = dumped(_replaced(whole["content"], place, text))
-                try:
-                    models = pack().check(raw)
-                except ContentFaults:
-                    with pytest.raises(ContentFaults):
-                        pack().judge(raw)
+                verdict = pack().validate_content(raw)
+                assert verdict == slow_pack().validate_content(raw), place
+                if verdict.faults:
                     continue
-                warnings = pack().warnings(raw)
-                assert pack().judge(raw) == (models, warnings), place
+                warnings = verdict.warnings
                 warned, clean = warned + bool(warnings), clean + (not warnings)
     assert warned >= 5 and clean >= 100, (warned, clean)
 
@@ -261,6 +243,6 @@ def _replaced(value: Any, place: tuple[Any, ...], text: str) -> Any:
 
 
 def test_the_sample_case_passes_the_fast_validator_including_its_code_lists() -> None:
-    """Otherwise `judge` would decode every message twice and then walk it."""
+    """Otherwise every message would be parsed again, and then walked."""
     raw = dumped(own_message()["content"])
-    assert pack()._accept_listed(raw) == ("RC-EDA",)
+    assert pack()._acceptor.accept(raw) == Accepted(("RC-EDA",), has_unlisted_codes=False)

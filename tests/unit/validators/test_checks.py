@@ -22,34 +22,35 @@ from tests.unit.validators.support import (
     own_message,
     pack,
     slow,
+    valid,
     wrapped,
 )
-from validators import ContentFaults, Fault
+from validators import Fault
 
 JSON_FAULT = {("$", "json")}
 
 
 def refused(whole: Any) -> set[tuple[str, str]]:
     """Return the path and rule of a message's faults, checking that `Pack.check` agrees."""
-    faults = pack().check_message(dumped(whole))
+    faults = pack().validate_message(dumped(whole)).faults
     assert set(faults_of(content_bytes(whole))) <= set(faults)
     return at(faults)
 
 
 def test_the_sample_messages_pass_fast_and_full_validation() -> None:
     content = content_bytes(own_message())
-    assert accept(content) == pack().check(content) == slow(content) == ("RC-EDA",)
-    assert pack().check(msgspec.Raw(content)) == ("RC-EDA",)
+    assert accept(content) == valid(content).models == slow(content) == ("RC-EDA",)
+    assert valid(msgspec.Raw(content)).models == ("RC-EDA",)
     for root, body in own_bodies().items():
         whole = wrapped(root, body)
-        assert pack().check_message(dumped(whole)) == (), root
-        assert len(pack().check(content_bytes(whole))) == 1
+        assert pack().validate_message(dumped(whole)).faults == (), root
+        assert len(valid(content_bytes(whole)).models) == 1
 
 
 def test_validation_checks_every_element_of_the_content() -> None:
     first, second = own_message(), wrapped("reference", own_bodies()["reference"])
     first["content"] += second["content"]
-    assert pack().check(content_bytes(first)) == ("RC-EDA", "RC-REF")
+    assert valid(content_bytes(first)).models == ("RC-EDA", "RC-REF")
     del message_of(second)["reference"]["distributionID"]
     del case_of(first)["caseId"]
     assert refused(first) == {
@@ -109,9 +110,9 @@ def test_validation_lists_both_envelope_and_content_errors() -> None:
 def test_a_message_with_a_malformed_content_list_is_refused() -> None:
     for content in ([1], [{"unknown": 1}], [None, []]):
         whole = {**own_message(), "content": content}
-        assert pack().check_message(dumped(whole)) != ()
+        assert pack().validate_message(dumped(whole)).faults != ()
     for bad, rule in (([], "min_items"), ({}, "type"), (None, "type")):
-        assert at(pack().check_message(dumped({**own_message(), "content": bad}))) == {
+        assert at(pack().validate_message(dumped({**own_message(), "content": bad})).faults) == {
             ("$.content", rule)
         }
 
@@ -132,7 +133,7 @@ def test_validation_rejects_content_with_no_message_type_or_with_two() -> None:
 
 def test_a_message_header_without_other_content_is_a_valid_message_type() -> None:
     alone = content_bytes(envelope_of({"distributionElement": header()}))
-    assert accept(alone) == pack().check(alone) == ("RC-DE",)
+    assert accept(alone) == valid(alone).models == ("RC-DE",)
     assert refused(envelope_of({"distributionElement": {**header(), "beside": 1}})) == set()
     nothing = {(f".distributionElement.{name}", "required") for name in header()}
     assert refused(envelope_of({**header(), "distributionElement": {}})) == nothing
@@ -155,7 +156,7 @@ def test_extra_fields_are_accepted_only_where_the_schema_allows_them() -> None:
     message_of(whole)["beside"] = {"anything": [1, None]}
     whole["content"][0]["jsonContent"]["embeddedJsonContent"]["beside"] = 1
     assert accept(content_bytes(whole)) is None
-    assert pack().check(content_bytes(whole)) == ("RC-EDA",)
+    assert valid(content_bytes(whole)).models == ("RC-EDA",)
     whole["content"][0]["jsonContent"]["beside"] = 1
     assert refused(whole) == {("$.content[0].jsonContent.beside", "unknown")}
 
@@ -196,7 +197,7 @@ def test_malformed_content_is_rejected_with_the_path_and_rule_of_its_defect(
 ) -> None:
     assert at(faults_of(content)) == expected
     assert accept(content) is None
-    assert pack().check_message(content) != ()
+    assert pack().validate_message(content).faults != ()
 
 
 OPEN_PLACES = (
@@ -306,7 +307,7 @@ def test_hostile_strings_do_not_stall_validation(field: str) -> None:
         case_of(whole)[field] = text
         body = dumped(whole)
         with no_stall(text[:9]):
-            assert pack().check_message(body) != ()
+            assert pack().validate_message(body).faults != ()
 
 
 def test_validation_errors_contain_no_payload_value_and_no_long_field_name() -> None:
@@ -316,7 +317,7 @@ def test_validation_errors_contain_no_payload_value_and_no_long_field_name() -> 
     case_of(whole)["location"]["country"] = "SECRET VALUE"
     case_of(whole)["freetext"] = {"SECRET": "SECRET VALUE"}
     case_of(whole)["é\n\u202e" + "n" * 5_000] = "SECRET VALUE"
-    faults = pack().check_message(dumped(whole))
+    faults = pack().validate_message(dumped(whole)).faults
     assert "SECRET" not in repr(faults)
     long = next(fault for fault in faults if fault.rule == "unknown")
     assert long.path.isascii() and len(long.path) < 160 and "\n" not in long.path
@@ -324,12 +325,12 @@ def test_validation_errors_contain_no_payload_value_and_no_long_field_name() -> 
 
 def test_validation_lists_at_most_500_errors_and_counts_up_to_9500_more() -> None:
     whole = wrapped("technicalNoreq", {f"x{i}": i for i in range(2_000)})
-    faults = pack().check_message(dumped(whole))
+    faults = pack().validate_message(dumped(whole)).faults
     assert len(faults) == 501
     assert (faults[-1].rule, faults[-1].expected) == ("more", "1500")
     case_of(whole := own_message())["qualification"]["riskThreat"] = [1] * 300_000
     body = dumped(whole)
-    assert pack().check_message(body)[-1].expected == "9500"
+    assert pack().validate_message(body).faults[-1].expected == "9500"
 
 
 def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
@@ -344,7 +345,7 @@ def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
         for _ in range(rnd.randrange(1, 4)):
             _spoil(body, rnd)
         raw = bytes(body)
-        whole = pack().check_message(raw)
+        whole = pack().validate_message(raw).faults
         assert isinstance(whole, tuple)
         # Whatever stands for the content.
         begin = raw.find(b'"content": ') + len(b'"content": ')
@@ -355,11 +356,9 @@ def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
             accepted += 1
             assert sound == judged
             part.decode("utf-8")
-        try:
-            assert pack().check(part) == judged
-        except ContentFaults as error:
-            assert error.faults == judged and judged
-            assert str(error) == f"{len(judged)} faults"
+        assert pack().validate_content(part).faults == (
+            judged if isinstance(judged[0], Fault) else ()
+        )
     assert accepted > 0
 
 

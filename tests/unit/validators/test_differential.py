@@ -31,6 +31,7 @@ from tests.unit.validators.support import (
     pack,
     read,
     slow,
+    valid,
 )
 from validators import Fault
 from validators.manifest import UseCase
@@ -76,7 +77,7 @@ def judge(name: str, case: UseCase, value: Any) -> str:
     """Return the result on which all validators agree: "accepted" (fast), "valid" or "refused"."""
     text = dumped(value)
     expected = reference(name, case.file).is_valid(value)
-    faults = pack(name).check_case(case.root, parse(text), "$")
+    faults = pack(name).use_cases[case.root].validate(parse(text)).faults
     assert (faults == ()) == expected, faults
     assert all(fault.rule != "model" for fault in faults), (
         "the verdict refused and no fault was found"
@@ -97,7 +98,7 @@ def test_fast_and_full_validation_agree_with_the_jsonschema_library_on_each_mess
     cases = [(name, case) for name, case in CASES if case.model == family]
     count = scale(2_000, 200_000) // len(cases)
     for name, case in cases:
-        node = pack(name)._use_cases[case.root].node
+        node = pack(name).use_cases[case.root].node
         bases = samples(name, case.root)
         seen: Counter[str] = Counter()
         for seed in range(count):
@@ -150,11 +151,11 @@ def suggested(name: str, case: UseCase, count: int) -> Counter[str]:
 
 def some_message(name: str, rnd: Random) -> Any:
     checks = pack(name)
-    root, model = rnd.choice(list(checks._use_cases.items()))
+    root, model = rnd.choice(list(checks.use_cases.items()))
     body = value_of(model.node, rnd)
     message: dict[str, Any] = {**(header(name) if root in checks._headed else {}), root: body}
     if rnd.random() < 0.05:
-        message[rnd.choice(list(checks._use_cases))] = {}
+        message[rnd.choice(list(checks.use_cases))] = {}
     elif rnd.random() < 0.1:
         message["beside"] = 1
     whole = value_of(checks._envelope.node, rnd)
@@ -173,7 +174,7 @@ def some_message(name: str, rnd: Random) -> Any:
 def agree(name: str, whole: Any, seen: Counter[str]) -> None:
     expected = reference(name).is_valid(whole)
     seen["valid" if expected else "refused"] += 1
-    faults = pack(name).check_message(dumped(whole))
+    faults = pack(name).validate_message(dumped(whole)).faults
     assert (faults == ()) == expected, faults
     assert all(fault.rule != "model" for fault in faults), (
         "the verdict refused and no fault was found"
@@ -216,9 +217,9 @@ def test_fast_and_full_validation_agree_with_the_jsonschema_library_on_whole_mes
 def test_a_generated_message_of_every_message_type_is_valid(name: str, case: UseCase) -> None:
     checks, rnd = pack(name), Random(7)
     for _ in range(2):
-        body = value_of(checks._use_cases[case.root].node, rnd)
+        body = value_of(checks.use_cases[case.root].node, rnd)
         whole = {**value_of(checks._envelope.node, rnd)}
         whole["content"] = content_of({**(header(name) if case.header else {}), case.root: body})
-        assert pack(name).check_message(dumped(whole)) == ()
-        assert pack(name).check(dumped(whole["content"])) == (case.model,)
+        assert pack(name).validate_message(dumped(whole)).faults == ()
+        assert valid(dumped(whole["content"]), pack(name)).models == (case.model,)
         agree(name, whole, Counter())

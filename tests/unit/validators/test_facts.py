@@ -16,6 +16,7 @@ from tests.unit.validators.support import (
     needs_reference,
     pack,
     read,
+    valid,
     wrapped,
 )
 from validators import Pack, load_pack
@@ -58,7 +59,7 @@ def rows(pack_name: str, table: str) -> list[dict[str, str]]:
 
 def roots(pack_name: str) -> dict[str, Object]:
     checks = loaded(pack_name)
-    found = {model.name: model.node for model in checks._use_cases.values()}
+    found = {model.name: model.node for model in checks.use_cases.values()}
     return {**found, "EDXL-DE-envelope-only": checks._envelope.node, "RC-DE": checks._header.node}
 
 
@@ -301,10 +302,10 @@ def test_published_valid_samples_pass_validation_with_only_the_expected_warnings
             ("technical", body) if path.parent.name == "TECHNICAL" else next(iter(body.items()))
         )
         whole = body if "content" in body else wrapped(root, inside)
-        assert pack().check_message(dumped(whole)) == (), path.name
+        assert pack().validate_message(dumped(whole)).faults == (), path.name
         if path.parent.name not in ("RS-ERROR", "CustomContent"):  # they carry an open class
             assert accept(content_bytes(whole)) is not None, path.name
-        if found := pack().warnings(content_bytes(whole)):
+        if found := valid(content_bytes(whole)).warnings:
             warned[path.stem] = len(found)
     assert warned == WITH_WARNINGS and len(paths) > 60
 
@@ -330,5 +331,5 @@ def test_published_invalid_samples_fail_validation_with_the_expected_number_of_e
     for path in sorted(SAMPLES.glob("failing/*/*.json")):
         body = read(path)
         whole = body if "content" in body else envelope_of({"technicalNoreq": body})
-        found[path.stem] = len(pack().check_message(dumped(whole)))
+        found[path.stem] = len(pack().validate_message(dumped(whole)).faults)
     assert found == EXPECTED

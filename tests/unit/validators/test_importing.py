@@ -18,9 +18,10 @@ from tests.unit.validators.support import (
     own_bodies,
     own_message,
     read,
+    valid,
     wrapped,
 )
-from validators import ContentFaults, Pack, load_pack
+from validators import Pack, load_pack
 from validators.importing import ImportFaults
 from validators.manifest import Manifest
 from validators.model import Array, Node, Object, Text
@@ -51,7 +52,7 @@ def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
 
 
 def models(pack: Pack) -> dict[str, Node]:
-    found: dict[str, Node] = {root: model.node for root, model in pack._use_cases.items()}
+    found: dict[str, Node] = {root: model.node for root, model in pack.use_cases.items()}
     return {**found, "header": pack._header.node, "envelope": pack._envelope.node}
 
 
@@ -91,10 +92,12 @@ def test_imported_schemas_validate_like_those_shipped_with_the_hub(tmp_path: Pat
         body = read(path)
         bodies.append(body if "content" in body else wrapped(*next(iter(body.items()))))
     for body in bodies:
-        assert theirs.check_message(dumped(body)) == ours.check_message(dumped(body))
-    assert theirs.check(content_bytes(own_message())) == ("RC-EDA",)
-    with pytest.raises(ContentFaults):
-        theirs.check(content_bytes(wrapped("nothing", {})))
+        assert (
+            theirs.validate_message(dumped(body)).faults
+            == ours.validate_message(dumped(body)).faults
+        )
+    assert valid(content_bytes(own_message()), theirs).models == ("RC-EDA",)
+    assert theirs.validate_content(content_bytes(wrapped("nothing", {}))).faults
 
 
 def test_schema_import_extracts_each_code_list_once_and_drops_vendor_annotations() -> None:

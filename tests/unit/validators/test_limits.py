@@ -128,10 +128,10 @@ def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(
         body = {name: [value] if "items" in FIELDS[name] else value}
         seen.add(expected := reference.is_valid(body))
         message = envelope_of({**header(), "beds": body})
-        faults = pack.check_message(dumped(message))
+        faults = pack.validate_message(dumped(message)).faults
         assert (not faults) is expected and all(fault.rule != "model" for fault in faults), value
-        for accept in (pack._accept, pack._accept_listed):
-            assert (accept(content_bytes(message)) is not None) is expected, value
+        assert (pack._acceptor.accept(content_bytes(message)) is not None) is expected, value
+        assert (not pack.use_cases["beds"].validate(body).faults) is expected, value
         xml = pack.xml.write_message(dumped(message))
         read = judge(pack, xml)
         assert [fault.rule for fault in read.faults] == [fault.rule for fault in faults], value
@@ -146,7 +146,7 @@ def test_whitespace_around_a_date_is_ignored_in_xml_and_rejected_in_json(pack: P
         (),
         b'{"beds":{"day":"2024-01-31"}}',
     )
-    assert pack.check_case("beds", {"day": "2024-01-31\n"}, "$")
+    assert pack.use_cases["beds"].validate({"day": "2024-01-31\n"}).faults
 
 
 @pytest.mark.parametrize(
@@ -189,7 +189,7 @@ def test_whitespace_around_a_date_is_ignored_in_xml_and_rejected_in_json(pack: P
 def test_a_limit_error_names_the_limit_and_not_the_value(
     pack: Pack, name: str, value: Any, french: str, english: str
 ) -> None:
-    (fault,) = pack.check_case("beds", {name: value}, "$")
+    (fault,) = pack.use_cases["beds"].validate({name: value}).faults
     assert (sentence(fault, "fr"), sentence(fault, "en")) == (
         f"$.{name} : {french}",
         f"$.{name}: {english}",
@@ -223,7 +223,7 @@ def test_the_generated_schema_documentation_shows_the_limits_of_fields_and_a_val
 ) -> None:
     models = Models(folder)
     body = example(models, "beds")
-    assert body.keys() == FIELDS.keys() and pack.check_case("beds", body, "$") == ()
+    assert body.keys() == FIELDS.keys() and pack.use_cases["beds"].validate(body).faults == ()
     fields = models.by_name[models.entries["beds"].model]
     assert words.limits(fields["ward"], "en") == "length ≥ 2, ≤ 4"
     assert words.limits(fields["share"], "en") == "> 0, < 1"

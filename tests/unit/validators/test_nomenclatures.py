@@ -14,6 +14,7 @@ from tests.unit.validators.support import (
     header,
     own_message,
     pack,
+    valid,
     wrapped,
 )
 from validators import Fault, sentence
@@ -35,14 +36,14 @@ def with_codes(**codes: str) -> Any:
 
 def test_a_code_outside_its_code_list_gives_a_warning_and_not_an_error() -> None:
     unknown = content_bytes(with_codes(whatsHappen="C99.99.99", healthMotive="M99.99"))
-    assert pack().check(unknown) == ("RC-EDA",)
+    assert valid(unknown).models == ("RC-EDA",)
     place = f"{MESSAGE}.createCase.qualification"
-    assert pack().warnings(unknown) == (
+    assert valid(unknown).warnings == (
         Fault(f"{place}.whatsHappen.code", "nomenclature", "HubSante.fait", "string"),
         Fault(f"{place}.healthMotive.code", "nomenclature", "HubSante.motif", "string"),
     )
     known = content_bytes(with_codes(whatsHappen="C02.14.02", healthMotive="M03.08"))
-    assert pack().check(known) == ("RC-EDA",) and pack().warnings(known) == ()
+    assert valid(known).models == ("RC-EDA",) and valid(known).warnings == ()
 
 
 def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() -> None:
@@ -50,7 +51,7 @@ def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() ->
     case_of(whole)["qualification"]["riskThreat"] = [
         {"code": code, "label": "x"} for code in ("R01", "R98", "R99")
     ]
-    warnings = pack().warnings(content_bytes(whole))
+    warnings = valid(content_bytes(whole)).warnings
     place = f"{MESSAGE}.createCase.qualification.riskThreat"
     assert [warning.path for warning in warnings] == [f"{place}[1].code", f"{place}[2].code"]
     assert {field_of(warning) for warning in warnings} == {
@@ -60,7 +61,7 @@ def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() ->
 
 def test_unknown_codes_cause_warnings_in_a_message_type_without_envelope() -> None:
     body = case_of(with_codes(whatsHappen="C99.99.99"))
-    (warning,) = pack().warnings_of_case("createCase", body, "$.createCase")
+    (warning,) = pack().use_cases["createCase"].validate(body, "$.createCase").warnings
     assert warning.path == "$.createCase.qualification.whatsHappen.code"
     assert field_of(warning) == "createCase.qualification.whatsHappen.code"
 
@@ -68,7 +69,7 @@ def test_unknown_codes_cause_warnings_in_a_message_type_without_envelope() -> No
 def test_unknown_codes_cause_warnings_in_every_element_of_the_content() -> None:
     whole = with_codes(whatsHappen="C99.99.99")
     whole["content"] = [*wrapped("technicalNoreq", {})["content"], *whole["content"]]
-    (warning,) = pack().warnings(content_bytes(whole))
+    (warning,) = valid(content_bytes(whole)).warnings
     assert warning.path.startswith("$.content[1].")
 
 
@@ -83,11 +84,11 @@ def test_unknown_codes_cause_warnings_in_every_element_of_the_content() -> None:
     ],
 )
 def test_the_code_list_check_returns_no_warnings_for_malformed_content(content: bytes) -> None:
-    assert pack().warnings(content) == ()
+    assert pack().validate_content(content).warnings == ()
 
 
 def test_a_warning_about_an_unknown_code_names_its_path_and_list_but_not_its_value() -> None:
-    (warning,) = pack().warnings(content_bytes(with_codes(whatsHappen="C99.99.99")))
+    (warning,) = valid(content_bytes(with_codes(whatsHappen="C99.99.99"))).warnings
     place = f"{MESSAGE}.createCase.qualification.whatsHappen.code"
     assert sentence(warning, "fr") == f"{place} : code absent de la nomenclature HubSante.fait"
     assert sentence(warning, "en") == f"{place}: code outside the nomenclature HubSante.fait"
@@ -158,4 +159,4 @@ def test_thirty_thousand_unknown_codes_give_only_the_maximum_number_of_warnings(
     whole = own_message()
     case_of(whole)["qualification"]["riskThreat"] = [{"code": "R99", "label": ""}] * 30_000
     content = orjson.dumps(whole["content"])
-    assert len(content) > 750_000 and len(pack().warnings(content)) == MAX_WARNINGS
+    assert len(content) > 750_000 and len(valid(content).warnings) == MAX_WARNINGS

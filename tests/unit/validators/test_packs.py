@@ -8,7 +8,7 @@ import pytest
 
 from tests.support import seeds
 from tests.unit.validators.support import PACK_FOLDER, content_bytes, own_message, pack
-from validators import ContentFaults, PackError, load_pack
+from validators import PackError, load_pack
 
 FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
 
@@ -282,10 +282,8 @@ def test_a_randomly_corrupted_model_pack_either_loads_or_raises_pack_error(
             container[key] = chance.choice(JUNK)
             path.write_text(json.dumps(value))
             try:
-                load_pack(copied).check(content_bytes(own_message()))
+                load_pack(copied).validate_content(content_bytes(own_message()))
             except PackError as broken:
                 refused += bool(broken.faults)
-            except ContentFaults:
-                pass
         path.write_text(whole)
     assert 30 < refused < 84

@@ -6,6 +6,7 @@ import pytest
 
 from tests.support.repeated import Place, doubled, judged_by, places
 from tests.unit.validators.support import (
+    accept,
     at,
     content_bytes,
     faults_of,
@@ -37,7 +38,7 @@ def test_a_duplicate_json_key_is_rejected_exactly_in_the_fields_that_routing_dep
         for key in place:
             same = same[key]
         body = doubled(whole, place, same, escaped=escaped, first=first)
-        rules = {fault.rule for fault in pack().check_message(body)}
+        rules = {fault.rule for fault in pack().validate_message(body).faults}
         assert rules == ({"repeated"} if is_judged(place) else set()), place
         judged += is_judged(place)
     assert judged == 16
@@ -59,9 +60,7 @@ def test_the_fast_validator_rejects_a_duplicate_json_key_for_the_message_or_its_
             for again in (json.dumps(value), "{}"):
                 for before in (spelled, f'"\\u{ord(name[0]):04x}{name[1:]}"'):
                     text = f"{content[:start]}{before}:{again},{content[start:]}".encode()
-                    assert pack()._accept(text) is None and pack()._accept_listed(text) is None, (
-                        name
-                    )
+                    assert accept(text) is None, name
                     assert "repeated" in {rule for _, rule in at(faults_of(text))}, name
 
 
@@ -70,13 +69,13 @@ def test_escaped_quotes_do_not_hide_a_duplicate_json_key() -> None:
     whole = own_message()
     message_of(whole)["messageId"] = "@@"
     body = doubled(whole, ("distributionStatus",), 1, first=True).replace(b"@@", rb"\u0022\u0022")
-    assert {("$.distributionStatus", "repeated")} == at(pack().check_message(body))
+    assert {("$.distributionStatus", "repeated")} == at(pack().validate_message(body).faults)
 
 
 def test_duplicate_json_keys_are_listed_together_with_other_validation_errors() -> None:
     whole = own_message() | {"senderID": 7}
     body = doubled(whole, ("distributionID",), "x")
-    assert at(pack().check_message(body)) == {
+    assert at(pack().validate_message(body).faults) == {
         ("$.distributionID", "repeated"),
         ("$.senderID", "type"),
     }

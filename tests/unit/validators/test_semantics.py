@@ -7,8 +7,7 @@ import pytest
 
 from tests.unit.validators.forms import ENTRIES, TAKEN, accepted, noreq
 from tests.unit.validators.reference import reference
-from tests.unit.validators.support import PACK_FOLDER, accept, pack
-from validators import ContentFaults
+from tests.unit.validators.support import PACK_FOLDER, accept, pack, valid
 
 
 def reference_takes(body: bytes) -> bool:
@@ -23,7 +22,7 @@ def test_each_documented_json_edge_case_is_accepted_or_rejected_as_documented(
     entry: int, body: bytes, taken: bool, rule: str
 ) -> None:
     assert reference_takes(body) is taken
-    faults = pack().check_message(body)
+    faults = pack().validate_message(body).faults
     assert {fault.rule for fault in faults} >= ({rule} if rule else set())
     assert (faults == ()) is (rule == TAKEN)
 
@@ -45,10 +44,7 @@ def test_documented_edge_cases_that_the_fast_validator_cannot_decide_pass_full_v
     ):
         content = json.dumps(json.loads(body)["content"]).encode()
         assert accept(content) is None
-        try:
-            assert pack().check(content) == ("TECHNICAL_NOREQ",)
-        except ContentFaults as refused:
-            raise AssertionError(refused.faults) from None
+        assert valid(content).models == ("TECHNICAL_NOREQ",)
 
 
 def test_every_unusual_input_documented_as_accepted_has_a_sample_for_the_example_clients() -> None:

@@ -30,7 +30,7 @@ def test_validation_errors_are_worded_in_french_and_english() -> None:
 
 
 def test_the_byte_order_mark_error_is_worded_in_french_and_english() -> None:
-    (fault,) = pack().check_message(b"\xef\xbb\xbf{}")
+    (fault,) = pack().validate_message(b"\xef\xbb\xbf{}").faults
     assert "sans marque d'ordre" in sentence(fault, "fr") and "without" not in sentence(fault, "fr")
     assert "without byte-order mark" in sentence(fault, "en")
 
@@ -75,8 +75,12 @@ def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(
 
 
 def test_error_texts_distinguish_a_missing_message_type_from_several_message_types() -> None:
-    none = pack().check_message(dumped(envelope_of({})))
-    several = pack().check_message(dumped(envelope_of({"technicalNoreq": {}, "customContent": {}})))
+    none = pack().validate_message(dumped(envelope_of({}))).faults
+    several = (
+        pack()
+        .validate_message(dumped(envelope_of({"technicalNoreq": {}, "customContent": {}})))
+        .faults
+    )
     assert "no known use case" in sentence(none[0], "en") and "createCase" in sentence(
         none[0], "en"
     )
@@ -107,7 +111,7 @@ def test_the_error_cause_names_every_missing_field() -> None:
     whole = own_message()
     for name in ("senderID", "descriptor", "distributionKind"):
         del whole[name]
-    text = error_cause(pack().check_message(dumped(whole)), "fr")
+    text = error_cause(pack().validate_message(dumped(whole)).faults, "fr")
     assert all(
         f"$.{name} : champ obligatoire absent" in text
         for name in ("senderID", "descriptor", "distributionKind")

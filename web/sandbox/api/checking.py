@@ -6,7 +6,6 @@ from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
-import orjson
 from lxml import etree
 from starlette.requests import Request
 from starlette.responses import Response
@@ -62,7 +61,7 @@ def _missing_root(judged: Document, pack: Pack, models: Models) -> str:
 
     Of use cases that share as many fields, the one with the fewest faults is taken.
     """
-    body = orjson.loads(judged.json or b"null")
+    body = judged.value
     if not isinstance(body, dict):
         return ""
 
@@ -75,7 +74,7 @@ def _missing_root(judged: Document, pack: Pack, models: Models) -> str:
     if (most := max(counts.values())) <= around:
         return ""
     likeliest = (root for root, count in counts.items() if count == most)
-    return min(likeliest, key=lambda root: len(pack.check_case(root, body, "$")))
+    return min(likeliest, key=lambda root: len(pack.use_cases[root].validate(body).faults))
 
 
 def _line_of(fault: Fault) -> dict[str, int]:

@@ -22,7 +22,7 @@ def valid_acknowledgement(received: Summary, own_id: str, pack: Pack, step: str)
     now = datetime.now().astimezone()
     for written in (step, "") if step == RECEIVED else (step,):
         _, body = acknowledgement(received, own_id, str(uuid4()), now, written)
-        if not pack.check_message(body):
+        if not pack.validate_message(body).faults:
             return body
     return None
 

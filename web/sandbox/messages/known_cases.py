@@ -4,8 +4,6 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-import orjson
-
 from validators import Pack
 from validators.case import fold_case
 from validators.documents import judge
@@ -63,7 +61,7 @@ def known_case(
         judged = judge(pack, copy.body)
         if judged.faults or not judged.whole:
             continue
-        envelopes.append(orjson.loads(judged.json or b""))
+        envelopes.append(judged.value)
         if pack.name == own_pack.name:  # a robot's copy may be in models that the client lacks
             messages.append(Earlier(row.vhost, pack, envelopes[-1]))
     state = fold_case(envelopes, time.time(), packs_by_vhost.values())

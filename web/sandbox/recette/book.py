@@ -302,7 +302,7 @@ def _read_step(
         return None, [
             f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors
         ]
-    content = orjson.loads(judged.json or b"")
+    content = judged.value
     if judged.whole or next(iter(content)) not in USE_CASES:
         return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
     if _is_too_deep(content):

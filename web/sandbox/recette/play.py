@@ -66,9 +66,8 @@ def mutate(step: View, pack: Pack, models: Models, seed: int) -> tuple[dict[str,
             _others(place, value, models, step["model"]) if family_of(place) != CASE else ()
         ):
             content = changed(example, {place: other})
-            if other not in (value, RECEIVED) and not pack.check_case(
-                str(place[0]), content[place[0]], "$"
-            ):
+            model = pack.use_cases[str(place[0])]
+            if other not in (value, RECEIVED) and not model.validate(content[place[0]]).faults:
                 return content, path_of(place)
     return None
 

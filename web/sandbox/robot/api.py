@@ -112,7 +112,7 @@ async def send_story(request: Request) -> Response:
     body = stories.message(
         order.story, pack, robot.client.id, party.client.id, case_id, status=status
     )
-    if body is None or pack.check_message(body):
+    if body is None or pack.validate_message(body).faults:
         raise ApiError(
             400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case."
         )

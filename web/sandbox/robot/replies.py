@@ -80,4 +80,4 @@ def too_large_to_answer(robot: Client, pack: Pack, read: Summary, limit_bytes: i
 
 
 def _valid(body: bytes, pack: Pack) -> bytes | None:
-    return None if pack.check_message(body) else body
+    return None if pack.validate_message(body).faults else body

@@ -275,7 +275,7 @@ def _example(models: Models, root: str) -> dict[str, Any]:
 
 
 def _example_xml(models: Models, root: str) -> bytes:
-    written = _pack(models.folder).xml.write_case(orjson.dumps(_example(models, root)))
+    written = _pack(models.folder).xml.write_case(_example(models, root))
     return xsd.indented(written.decode()).encode()
 
 

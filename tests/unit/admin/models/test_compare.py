@@ -15,6 +15,7 @@ from admin.models.pattern_inclusion import takes_more
 from tests.unit.admin.models.changed_packs import PackCopy, change_manifest, change_schema
 from tests.unit.validators.generate import value_of
 from tests.unit.validators.support import PACKS, dumped, envelope_of, pack
+from tests.unit.validators.xml.support import all_faults
 from validators import ContentFaults, Fault, Pack, PackError, Unwritable
 
 CHANGES_PER_SEED = 40
@@ -24,9 +25,9 @@ TO_MESSAGE = "content.jsonContent.embeddedJsonContent.message"
 
 def faults_of(judging: Pack, message: bytes) -> tuple[Fault, ...]:
     if message.startswith(b"{"):
-        return judging.check_message(message)
+        return judging.validate_message(message).faults
     try:
-        return judging.all_faults(judging.xml.read_message(message))
+        return all_faults(judging.xml.read_message(message), judging)
     except ContentFaults as refused:
         return refused.faults
 

@@ -113,7 +113,7 @@ def test_a_bench_message_padded_to_a_given_size_stays_valid() -> None:
     for number in range(60):
         body = large.message(0, A, B, number).body
         assert 20_000 <= len(body) < 24_000, "some escape what is not ASCII"
-        assert pack.check_message(body) == ()
+        assert pack.validate_message(body).faults == ()
     assert mean(len(large.message(0, A, B, n).body) for n in range(60)) < 21_000
     small, same = (
         Bodies(5, STARTED, {"geo-pos": 1}, count=5, size_bytes=size) for size in (0, 20_000)
@@ -184,7 +184,7 @@ def test_every_generated_benchmark_message_is_valid_against_schema_version_three
     pack = load_pack(PACK)
     bodies = Bodies(7, STARTED, {name: 1}, count=60)
     for number in range(60):
-        assert pack.check_message(bodies.message(0, A, B, number).body) == ()
+        assert pack.validate_message(bodies.message(0, A, B, number).body).faults == ()
 
 
 @pytest.mark.parametrize("way", [way for way, code in INVALID.items() if code in (102, 300)])
@@ -195,7 +195,9 @@ def test_bench_messages_spoiled_to_be_unreadable_or_schema_invalid_fail_validati
     for shape in ("rc-eda-fire", "rc-ref", "rs-error"):
         bodies = Bodies(7, STARTED, {shape: 1}, count=20)
         for number in range(20):
-            assert pack.check_message(spoil(bodies.message(0, A, B, number), way).body), shape
+            assert pack.validate_message(spoil(bodies.message(0, A, B, number), way).body).faults, (
+                shape
+            )
 
 
 # ---- invalid ones --------------------------------------------------------------------------------

@@ -221,7 +221,7 @@ def encode(message: Message, generation: str) -> bytes:
     else:
         root, body = "resourcesStatus", {"caseId": CASE, "resourceId": vehicle["resourceId"]}
         body |= states[0] if is_v1 else {"state": states[0]}
-    assert pack(generation).check_case(root, body, "$") == ()
+    assert pack(generation).use_cases[root].validate(body).faults == ()
     envelope = {
         "dateTimeSent": as_date(message.sent_at),
         "distributionKind": "Cancel" if message.cancels else "Update",
@@ -311,7 +311,7 @@ def test_the_fire_service_gets_only_vehicle_statuses_really_sent_and_omissions_a
                 judge.check(message, now, [], refused.cause, is_refused=True)
                 continue
             fleet = made.fleet
-            assert not any(map(pack("v3").check_message, made.messages))
+            assert not any(pack("v3").validate_message(each).faults for each in made.messages)
             delivered = [
                 each
                 for text in made.messages

@@ -61,10 +61,12 @@ def convert(
 ) -> Converted:
     """Convert a valid message; each result must be valid."""
     text = whole(use_case, SDIS if start == FIRE else SAMU_A, SDIS if end == FIRE else SAMU_B)
-    assert source.check_message(text) == ()
+    assert source.validate_message(text).faults == ()
     sides = Side(source.manifest.generation, start), Side(target.manifest.generation, end)
     made = Conversion(rules(), *sides, target, source).convert(text)
-    assert [fault for message in made.messages for fault in target.check_message(message)] == []
+    assert [
+        fault for message in made.messages for fault in target.validate_message(message).faults
+    ] == []
     return made
 
 

@@ -110,7 +110,7 @@ class Checker:
 
 def try_message(source: Side, target: Side, root: str, body: Any, checker: Checker) -> str:
     """Convert and check one message; return "delivered" or the kind of refusal."""
-    assert pack(source.generation).check_case(root, body, "$") == ()
+    assert pack(source.generation).use_cases[root].validate(body).faults == ()
     way = conversion(source, target)
     text, fleet = address(way, root, body)
     try:
@@ -121,7 +121,7 @@ def try_message(source: Side, target: Side, root: str, body: Any, checker: Check
         return name_refusal(made.left_out)
     results = list(map(read_use_case, made.messages))
     for name, result in results:
-        if faults := pack(target.generation).check_case(name, result, name):
+        if faults := pack(target.generation).use_cases[name].validate(result, name).faults:
             return re.sub(r"\[\d+\]", "", faults[0].path)
     if root != "customContent":  # the generator leaves it empty, and that has no form in XML
         write_xml(orjson.dumps(dict(results[:1])), pack(target.generation), is_whole=False)

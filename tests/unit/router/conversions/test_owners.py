@@ -129,4 +129,4 @@ def test_a_note_about_a_patient_with_an_unusual_id_names_that_id_in_its_text(tar
     update = use_case_in(message)["createCaseHealthUpdate"]
     (note,) = update["medicalNote"]
     assert note["freetext"].endswith("(patient P 1)")
-    assert pack(target).check_message(message) == ()
+    assert pack(target).validate_message(message).faults == ()

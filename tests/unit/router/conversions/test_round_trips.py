@@ -236,7 +236,7 @@ class Way:
         altered = (self._target.may_refuse or {}).get(root)
         paths = [
             re.sub(r"\[\d+\]", "", fault.path)
-            for fault in self._target.pack.check_case(root, body, root)
+            for fault in self._target.pack.use_cases[root].validate(body, root).faults
         ]
         if paths:
             is_due = any(altered in path.split(".") for path in paths) or all(

@@ -48,7 +48,9 @@ def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
                 )
                 continue
             faults = [
-                fault for body in made for fault in pack(target.generation).check_message(body)
+                fault
+                for body in made
+                for fault in pack(target.generation).validate_message(body).faults
             ]
             assert not faults, f"{source} -> {target}: {faults[:3]}"
             yield f"{source} -> {target}", "valid"

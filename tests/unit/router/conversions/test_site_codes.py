@@ -66,9 +66,9 @@ def packs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Pack]:
 def send(root: str, body: Body, source: Vhost, target: Vhost) -> tuple[Body, Converted]:
     """Convert a use case; return the resulting body, checked as valid, and the whole result."""
     message = making.whole({root: body})
-    assert source[1].check_message(message) == ()
+    assert source[1].validate_message(message).faults == ()
     made = Conversion(making.rules(), source[0], target[0], target[1], source[1]).convert(message)
-    assert target[1].check_message(made.messages[0]) == ()
+    assert target[1].validate_message(made.messages[0]).faults == ()
     (result,) = making.use_case_in(made.messages[0]).values()
     return result, made
 

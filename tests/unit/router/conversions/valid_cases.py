@@ -62,9 +62,9 @@ def fire_case(**more: Any) -> Body:
 def convert(source: Side, target: Side, use_case: Body) -> tuple[Body, Converted]:
     """Return the first converted body and the whole result. Input and output must be valid."""
     text = whole(use_case, SDIS if source.is_fire else SAMU_A, SDIS if target.is_fire else SAMU_B)
-    assert pack(source.generation).check_message(text) == ()
+    assert pack(source.generation).validate_message(text).faults == ()
     made = conversion(source, target).convert(text)
-    assert pack(target.generation).check_message(made.messages[0]) == ()
+    assert pack(target.generation).validate_message(made.messages[0]).faults == ()
     (body,) = use_case_in(made.messages[0]).values()
     return body, made
 

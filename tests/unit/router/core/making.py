@@ -26,7 +26,7 @@ from router.core.routing.decisions import Decision, OtherVhost, Rules
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.parking import report_due
 from tests.unit.router.conversions.making import conversion
-from validators import Fault, Pack, load_pack
+from validators import Pack, Verdict, load_pack
 from validators.manifest import Manifest
 from validators.xml import XmlForm
 
@@ -56,11 +56,11 @@ class EasyPack:
 
     renames: ClassVar[dict[str, Any]] = {}
 
-    def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
-        return ("RS-ERROR" if b'"error":' in bytes(content) else "RC-REF",), ()
+    def validate_content(self, content: bytes | msgspec.Raw) -> Verdict:
+        return Verdict(("RS-ERROR" if b'"error":' in bytes(content) else "RC-REF",))
 
-    def check_message(self, body: bytes) -> tuple[Fault, ...]:
-        return ()
+    def validate_message(self, body: bytes, value: Any = None) -> Verdict:
+        return Verdict(())
 
     @property
     def manifest(self) -> Manifest:

@@ -15,7 +15,7 @@ from router.core.publishing.outputs import Output
 from router.core.routing.delivery import Role, UndeliverableReason
 from tests.unit.router.core.making import SAMU, SDIS, XML, EasyPack, body, error, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
-from validators import Fault
+from validators import Verdict
 
 INBOX = SDIS.inboxes[0]
 OF_OTHER_VHOSTS = (OutputKind.RELAY, OutputKind.RECORD)
@@ -386,10 +386,10 @@ def test_the_report_about_a_refused_redelivery_is_flagged_as_a_possible_duplicat
 
 
 class BrokenPack(EasyPack):
-    def judge(self, content: Any) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
+    def validate_content(self, content: Any) -> Verdict:
         if b"broken" in bytes(content):
             raise ZeroDivisionError
-        return super().judge(content)
+        return super().validate_content(content)
 
 
 def broken(name: str) -> bytes:

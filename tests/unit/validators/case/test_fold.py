@@ -3,7 +3,6 @@
 from pathlib import Path
 
 import msgspec
-import orjson
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -372,7 +371,7 @@ def test_the_published_samples_get_warnings_only_for_their_three_real_mistakes()
 def test_the_warning_about_an_xml_file_has_an_xpath_and_quotes_no_value() -> None:
     content = story_content("chest-case", EDITOR)
     content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
-    document = judge(PACK, PACK.xml.write_case(orjson.dumps(content)))
+    document = judge(PACK, PACK.xml.write_case(content))
     (warning,) = contradictions_in(document, PACK, NOW, "en")
     assert (
         warning["path"] == "/createCaseHealth/medicalNote[1]/patientId"

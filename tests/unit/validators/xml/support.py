@@ -9,7 +9,7 @@ from lxml import etree
 
 from tests.unit.validators.generate import value_of
 from tests.unit.validators.support import PACK_FOLDER, envelope_of, header, pack
-from validators import ContentFaults, Fault, Pack, load_pack
+from validators import ContentFaults, Fault, Pack, XmlReading, load_pack
 
 
 @cache
@@ -25,17 +25,22 @@ def is_whole(body: bytes) -> bool:
     return b"edxlDistribution" in body
 
 
+def all_faults(reading: XmlReading, of: Pack | None = None) -> tuple[Fault, ...]:
+    """Return the faults of a whole message that was read from XML."""
+    return reading.all_faults((of or pack()).validate_message(reading.json).faults)
+
+
 def xml_faults(body: bytes, of: Pack | None = None) -> tuple[Fault, ...]:
     """Return all faults of a whole message or a bare use case, or () if it is valid."""
     judge = of or pack()
     try:
         if is_whole(body):
-            return judge.all_faults(judge.xml.read_message(body))
-        reading = judge.xml.read_case(body)
+            return all_faults(judge.xml.read_message(body), judge)
+        reading = judge.xml.read_file(body)[0]
     except ContentFaults as refused:
         return refused.faults
     ((root, case),) = orjson.loads(reading.json).items()
-    return reading.all_faults(judge.check_case(root, case, f"$.{root}"))
+    return reading.all_faults(judge.use_cases[root].validate(case, f"$.{root}").faults)
 
 
 def canonical(body: bytes) -> bytes:
@@ -45,6 +50,6 @@ def canonical(body: bytes) -> bytes:
 
 
 def some_message(pack: Pack, rnd: Random) -> Any:
-    root, model = rnd.choice(list(pack._use_cases.items()))
+    root, model = rnd.choice(list(pack.use_cases.items()))
     headed = root in pack._headed
     return envelope_of({**(header() if headed else {}), root: value_of(model.node, rnd)})

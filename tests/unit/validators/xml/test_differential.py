@@ -30,8 +30,8 @@ def some_xml(pack: Pack, rnd: Random) -> bytes | None:
         if rnd.random() < 0.7:
             return pack.xml.write_message(dumped(whole))
         message = whole["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
-        root = next(name for name in message if name in pack._use_cases)
-        return pack.xml.write_case(dumped({root: message[root]}))
+        root = next(name for name in message if name in pack.use_cases)
+        return pack.xml.write_case({root: message[root]})
     except Unwritable:
         return None
 

@@ -36,11 +36,7 @@ def test_a_json_error_path_is_translated_to_an_xml_element_path(path: str, told:
 
 def test_xml_error_paths_of_a_message_type_without_envelope_start_at_its_own_root() -> None:
     assert element_path("$.createCase.freetext[0]") == "/createCase/freetext[1]"
-    body = (
-        pack()
-        .xml.write_case(dumped({"technicalNoreq": {"numberField": 1}}))
-        .replace(b">1<", b">x<")
-    )
+    body = pack().xml.write_case({"technicalNoreq": {"numberField": 1}}).replace(b">1<", b">x<")
     (fault,) = judge(pack(), body).faults
     assert fault.path == "/technicalNoreq/numberField"
 

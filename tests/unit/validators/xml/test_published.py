@@ -18,7 +18,7 @@ from lxml import etree
 from tests.unit.validators.generate import DATES, DATES_WITHOUT_PATTERN
 from tests.unit.validators.support import REFERENCE, dumped, message_of, needs_reference, pack
 from tests.unit.validators.xml.mutations import mutate
-from tests.unit.validators.xml.support import some_message, xml_faults
+from tests.unit.validators.xml.support import all_faults, some_message, xml_faults
 from validators import Fault, Unwritable, parse_date_time
 
 FOLDER = REFERENCE / "xsd" / "v3"
@@ -114,7 +114,7 @@ def test_xml_written_from_random_json_is_valid_against_the_published_xsds_and_re
     @given(st.integers(0, 2**64 - 1))
     def one(seed: int) -> None:
         value = drawn(seed)
-        assert pack().check_message(dumped(value)) == ()
+        assert pack().validate_message(dumped(value)).faults == ()
         try:
             body = pack().xml.write_message(dumped(value))
         except Unwritable as refused:
@@ -122,7 +122,7 @@ def test_xml_written_from_random_json_is_valid_against_the_published_xsds_and_re
             return
         assert judged(body) == "", body.decode()
         reading = pack().xml.read_message(body)
-        assert pack().all_faults(reading) == ()
+        assert all_faults(reading) == ()
         assert same(value, orjson.loads(reading.json))
         seen["written"] += 1
 
@@ -237,7 +237,7 @@ def test_published_xml_samples_stay_valid_after_a_round_trip_through_json() -> N
         if root not in cases or xml_faults(body):
             continue
         judge = etree.XMLSchema(file=str(FOLDER / f"{cases[root]}.xsd"))
-        written = etree.fromstring(pack().xml.write_case(pack().xml.read_case(body).json))
+        written = etree.fromstring(pack().xml.write_case(pack().xml.read_file(body)[0].value))
         assert judge.validate(written), (path.name, judge.error_log)
         seen += 1
     assert seen > 50

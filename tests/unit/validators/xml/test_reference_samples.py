@@ -39,7 +39,7 @@ def test_published_xml_samples_include_some_with_and_some_without_an_envelope() 
 def test_each_published_xml_sample_converts_to_its_json_counterpart(path: Path) -> None:
     body = path.read_bytes()
     assert xml_faults(body) == ()
-    reading = pack().xml.read_message(body) if is_whole(body) else pack().xml.read_case(body)
+    reading = pack().xml.read_message(body) if is_whole(body) else pack().xml.read_file(body)[0]
     told = orjson.loads(_told(path))
     found = orjson.loads(reading.json)
     if not is_whole(body) and found.keys() != told.keys():  # a body without its root
@@ -66,7 +66,7 @@ def test_each_published_json_sample_converts_to_its_xml_counterpart(path: Path) 
         rooted = (
             told if orjson.loads(told).keys() == {root} else b'{"%s":%s}' % (root.encode(), told)
         )
-        written = pack().xml.write_case(rooted)
+        written = pack().xml.write_case(orjson.loads(rooted))
     assert canonical(written) == canonical(body)
 
 

@@ -24,7 +24,7 @@ from tests.unit.validators.support import (
     pack,
     wrapped,
 )
-from tests.unit.validators.xml.support import PACKS, canonical, some_message
+from tests.unit.validators.xml.support import PACKS, all_faults, canonical, some_message
 from validators import Fault, Unwritable
 
 FORBIDDEN = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -34,12 +34,12 @@ WAY = "$.content[0].jsonContent.embeddedJsonContent.message"
 def through(value: Any) -> Any:
     """Convert to XML and back, checking that there is no XML fault and the result is valid."""
     reading = pack().xml.read_message(pack().xml.write_message(dumped(value)))
-    assert pack().all_faults(reading) == () and reading.warnings == ()
+    assert all_faults(reading) == () and reading.warnings == ()
     return orjson.loads(reading.json)
 
 
 def refusal(value: Any) -> Fault:
-    assert pack().check_message(dumped(value)) == (), "only what is valid counts here"
+    assert pack().validate_message(dumped(value)).faults == (), "only what is valid counts here"
     with pytest.raises(Unwritable) as refused:
         pack().xml.write_message(dumped(value))
     (fault,) = refused.value.faults
@@ -100,7 +100,7 @@ def test_random_messages_survive_a_round_trip_through_xml_or_are_refused_for_a_r
             continue
         reading = judge.xml.read_message(body)
         assert _as_written(orjson.loads(reading.json)) == _as_written(orjson.loads(dumped(value)))
-        assert judge.all_faults(reading) == ()
+        assert all_faults(reading, judge) == ()
         seen["carried"] += 1
     assert seen["carried"] > 100 and seen["xml_text"] > 5 and seen["xml_list"] > 5, seen
 
@@ -140,8 +140,8 @@ def test_the_xml_test_samples_convert_to_and_from_their_json_counterparts(path: 
         assert canonical(pack().xml.write_message(dumped(told))) == canonical(body)
     else:
         told = {root: own_bodies()[root]}
-        assert orjson.loads(pack().xml.read_case(body).json) == told
-        assert canonical(pack().xml.write_case(dumped(told))) == canonical(body)
+        assert orjson.loads(pack().xml.read_file(body)[0].json) == told
+        assert canonical(pack().xml.write_case(told)) == canonical(body)
 
 
 def test_each_json_test_sample_has_an_xml_counterpart() -> None:

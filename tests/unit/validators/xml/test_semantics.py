@@ -16,7 +16,7 @@ from tests.support.xsd import is_valid
 from tests.unit.validators import forms
 from tests.unit.validators.forms import ALIAS, NOREQ, PARTS, bare, in_message, own
 from tests.unit.validators.support import case_of, dumped, own_bodies, pack, wrapped
-from tests.unit.validators.xml.support import xml_faults
+from tests.unit.validators.xml.support import all_faults, xml_faults
 from validators import ContentFaults, Fault
 from validators.documents import judge
 
@@ -24,7 +24,7 @@ MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message"
 
 
 def read(body: bytes) -> Any:
-    return orjson.loads(pack().xml.read_case(body).json)["technicalNoreq"]
+    return orjson.loads(pack().xml.read_file(body)[0].json)["technicalNoreq"]
 
 
 def rules(body: bytes) -> list[tuple[str, str]]:
@@ -111,7 +111,7 @@ def test_an_older_xml_namespace_is_read_with_a_warning_and_never_written(case: b
     body = own().replace(b'"urn:emergency:eda:1.9:createCase"', b'"%s"' % case)
     body = body.replace(b'"urn:emergency:eda:1.9"', b'"%s"' % ALIAS)
     reading = pack().xml.read_message(body)
-    assert pack().all_faults(reading) == () and not is_valid(pack(), body)
+    assert all_faults(reading) == () and not is_valid(pack(), body)
     assert reading.json == pack().xml.read_message(own()).json
     warned = [Fault(MESSAGE, "namespace_alias", "urn:emergency:eda:1.9", "alias")]
     if case == ALIAS:
@@ -171,20 +171,20 @@ def test_xml_envelope_elements_without_a_json_equivalent_are_dropped_with_a_warn
     assert text.count(place) == 1
     body = forms.with_part(place, side, part)
     reading = pack().xml.read_message(body)
-    assert pack().all_faults(reading) == () and {warning.rule for warning in reading.warnings} == {
+    assert all_faults(reading) == () and {warning.rule for warning in reading.warnings} == {
         "left_out"
     }
     assert reading.json == pack().xml.read_message(own()).json
     misplaced = text.replace("<distributionID>", part + "<distributionID>").encode()
     assert {rule for _, rule in rules(misplaced)} <= {"unknown", "order"}
-    assert pack().all_faults(pack().xml.read_message(misplaced)) != ()
+    assert all_faults(pack().xml.read_message(misplaced)) != ()
 
 
 @pytest.mark.parametrize("name", forms.LINK_TEXTS)
 def test_descriptive_xlink_attributes_are_dropped_with_a_warning(name: str) -> None:
     body = own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode())
     reading = pack().xml.read_message(body)
-    assert pack().all_faults(reading) == () and [warning.rule for warning in reading.warnings] == [
+    assert all_faults(reading) == () and [warning.rule for warning in reading.warnings] == [
         "left_out"
     ]
 
@@ -193,7 +193,7 @@ def test_descriptive_xlink_attributes_are_dropped_with_a_warning(name: str) -> N
 def test_whitespace_around_xml_envelope_values_is_ignored() -> None:
     body = forms.indented(own().decode()).encode()
     reading = pack().xml.read_message(body)
-    assert body.count(b"\t</") == 9 and pack().all_faults(reading) == ()
+    assert body.count(b"\t</") == 9 and all_faults(reading) == ()
     assert reading.json == pack().xml.read_message(own()).json
 
 
@@ -211,7 +211,7 @@ def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_
     for element in elements:
         body = forms.with_short_namespace(body, element)
     reading = pack(name).xml.read_message(body)
-    assert pack(name).all_faults(reading) == ()
+    assert all_faults(reading, pack(name)) == ()
     assert [warning.rule for warning in reading.warnings] == ["namespace_alias"] * len(elements)
     assert reading.json == pack(name).xml.read_message(error_report(name)).json
 

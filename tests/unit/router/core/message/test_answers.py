@@ -87,7 +87,7 @@ def test_a_reply_in_a_direction_that_the_policy_forbids_arrives_valid_but_withou
     output = outputs.forward(given, decision, in_force, NOW)
     assert SECRET.encode() not in output.first + output.last + output.body
     text = pack().xml.read_message(output.body).json if to.format is Format.XML else output.body
-    assert pack().check_message(text) == () and b"fr.fire.nexsis.sdis-50_1" in text
+    assert pack().validate_message(text).faults == () and b"fr.fire.nexsis.sdis-50_1" in text
     assert (WITHHELD_CAUSE if kind == "Error" else '"refused":true') in text.decode()
 
 

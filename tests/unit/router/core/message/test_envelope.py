@@ -23,7 +23,7 @@ from router.core.message.envelope import (
 from router.names import KIND_OF_DISTRIBUTION, MAX_ID_CHARACTERS, NO_REFERENCE
 from tests.support.waiting import no_stall
 from tests.unit.router.core.making import NOW, SAMU, SDIS, body, envelope, pack, when
-from validators import ContentFaults
+from tests.unit.validators.support import valid
 
 ID = "fr.health.hub.samu050_1"
 
@@ -59,7 +59,7 @@ def test_the_envelope_parser_accepts_every_message_kind_and_status_that_the_sche
 ) -> None:
     raw = body(distributionKind=kind, distributionStatus=status)
     assert read_or_none(raw) is not None
-    assert pack().check_message(raw) == ()
+    assert pack().validate_message(raw).faults == ()
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_the_fast_envelope_parser_rejects_envelopes_that_the_schema_rejects(
 ) -> None:
     raw = body(**changes)
     assert fast_read(raw) is None
-    assert pack().check_message(raw) != ()
+    assert pack().validate_message(raw).faults != ()
 
 
 NO_ENVELOPES = (
@@ -127,7 +127,7 @@ def test_a_deeply_nested_body_is_invalid_and_does_not_crash_the_envelope_parsers
         fast_read(raw)
         slow_read(raw)
         reference_id(raw)
-        assert pack().check_message(raw) != ()
+        assert pack().validate_message(raw).faults != ()
 
 
 @given(
@@ -142,10 +142,7 @@ def test_random_bytes_do_not_crash_the_envelope_parsers(raw: bytes) -> None:
 
 def accepted_fast(raw: bytes) -> bool:
     found = fast_read(raw)
-    try:
-        return found is not None and pack().check(found[0].content) != ()
-    except ContentFaults:
-        return False
+    return found is not None and not pack().validate_content(found[0].content).faults
 
 
 @given(st.data())
@@ -156,7 +153,7 @@ def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messag
     for _ in range(data.draw(st.integers(1, 3))):
         spoilt[data.draw(st.integers(0, len(spoilt) - 1))] = data.draw(st.integers(0, 255))
     raw = bytes(spoilt)
-    if pack().check_message(raw):
+    if pack().validate_message(raw).faults:
         assert not accepted_fast(raw)
     else:
         assert accepted_fast(raw) or slow_read(raw) is not None
@@ -183,11 +180,7 @@ def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(
         pieces[at : at + data.draw(st.integers(0, 1))] = [data.draw(st.sampled_from(others))]
     raw = b"{" + b",".join(pieces) + b"}"
     plain, whole = plain_read(raw), fast_read(raw)
-    if plain is None:
-        return
-    try:
-        pack().judge(plain[0].content)
-    except ContentFaults:
+    if plain is None or pack().validate_content(plain[0].content).faults:
         return
     assert plain == whole and is_plain(raw, whole[0].content)
 
@@ -218,7 +211,7 @@ def test_the_slow_and_fast_envelope_parsers_give_the_same_result() -> None:
             slow[0].distributionID == fast[0].distributionID
             and slow[0].recipient == fast[0].recipient
         )
-        assert pack().check(slow[0].content) == pack().check(fast[0].content)
+        assert valid(slow[0].content) == valid(fast[0].content)
 
 
 # ---- the reference id ----------------------------------------------------------------------------

@@ -265,7 +265,7 @@ def test_an_error_report_for_an_xml_client_is_valid_xml() -> None:
     assert (
         content_type == "application/xml"
         and reading.faults == ()
-        and pack().check_message(reading.json) == ()
+        and pack().validate_message(reading.json).faults == ()
     )
     error = orjson.loads(reading.json)["content"][0]["jsonContent"]["embeddedJsonContent"][
         "message"

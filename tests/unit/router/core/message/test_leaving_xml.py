@@ -78,7 +78,7 @@ def arriving(sent: bytes, client: Client = XML, name: str = "v3", **changes: Any
 
 @pytest.mark.parametrize(("name", "root"), CHECKED_MODELS)
 def test_each_model_leaves_with_all_its_fields_and_nothing_else(name: str, root: str) -> None:
-    case = full(pack(name)._use_cases[root].node, Random(1))
+    case = full(pack(name).use_cases[root].node, Random(1))
     case.pop("additionalInformation", None)
     is_headed = next(each.header for each in pack(name).manifest.use_cases if each.root == root)
     message = (header() if is_headed else {}) | {root: case}

@@ -86,7 +86,7 @@ def refused(decision: Decision, name: str = "v3") -> str:
 def test_a_message_type_reserved_for_health_services_is_delivered_only_to_health_recipients(
     name: str, model: str, root: str
 ) -> None:
-    case = full(pack(name)._use_cases[root].node, Random(1))
+    case = full(pack(name).use_cases[root].node, Random(1))
     parts = content({**header(), root: case})
     assert "patient" not in case or CANARY in json.dumps(case["patient"])
     assert isinstance(decided(parts, SAMU2, name), Forward)
@@ -113,7 +113,7 @@ def test_a_health_only_message_type_is_not_routed_via_the_hub_of_another_emergen
     name: str, model: str, root: str
 ) -> None:
     """This holds for every such hub, whichever parties it claims to speak for."""
-    parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
+    parts = content({**header(), root: full(pack(name).use_cases[root].node, Random(1))})
     police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
     health = Client("fr.health.partner", speaks_for=("fr.health", "fr.gendarmerie"))
     for hub, recipient in (
@@ -136,7 +136,7 @@ def on_hub_of(force: str, partner: Client | None, parts: list[Any]) -> tuple[byt
 
 
 def with_patient_fields() -> list[list[Any]]:
-    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    case = full(pack().use_cases["createCaseHealth"].node, Random(1))
     truck = {"truck": "CCF 4", "weight": 12_000}
     return [content({"customContent": truck}), content({**header(), "createCaseHealth": case})]
 
@@ -253,7 +253,7 @@ def test_a_new_model_that_may_leave_the_health_force_arrives_without_its_unknown
 def test_patient_data_for_a_fire_service_is_refused_even_if_the_pack_allows_its_model(
     tmp_path: Path, root: str
 ) -> None:
-    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    case = full(pack().use_cases["createCaseHealth"].node, Random(1))
     sent = case if root == "createCaseHealth" else {"road": "D 972", "patient": CANARY}
     assert "patient's data" in refused(road_closed(tmp_path, ["RC-XY", "RS-EDA"], {root: sent}))
 
@@ -282,7 +282,7 @@ def test_an_error_report_to_another_emergency_service_loses_its_texts_even_withi
 
 def case_with(**more: Any) -> list[Any]:
     """Return the content of a full RC-EDA, without `additionalInformation` unless it is given."""
-    case = full(pack()._use_cases["createCase"].node, Random(1))
+    case = full(pack().use_cases["createCase"].node, Random(1))
     del case["additionalInformation"]
     return content({**header(), "createCase": case | more})
 
@@ -377,7 +377,7 @@ def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_key_value_pairs_mus
 
 def quotes() -> dict[str, Any]:
     """List the ways in which an error report can quote a health message."""
-    case = full(pack()._use_cases["createCaseHealth"].node, Random(1))
+    case = full(pack().use_cases["createCaseHealth"].node, Random(1))
     whole = orjson.loads(body(SAMU, SAMU2, content=content({**header(), "createCaseHealth": case})))
     return {
         "whole": whole,
@@ -436,7 +436,7 @@ def test_messages_without_patient_fields_are_forwarded_to_a_fire_service() -> No
 
 def test_a_fire_service_may_send_a_health_only_message_type_to_a_health_recipient() -> None:
     (name, _, root) = HEALTH_ONLY[0]
-    case = full(pack(name)._use_cases[root].node, Random(1))
+    case = full(pack(name).use_cases[root].node, Random(1))
     assert isinstance(decided(content({**header(), root: case}), SAMU, name, sender=SDIS), Forward)
 
 

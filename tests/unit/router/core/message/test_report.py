@@ -12,6 +12,7 @@ from router.core.message.report import report_body, report_faults, report_id
 from router.core.protocol.error_codes import Code
 from router.names import DEFAULT_HUB_ID, NO_REFERENCE
 from tests.unit.router.core.making import NOW, SAMU, pack
+from tests.unit.validators.support import valid
 
 texts = st.text(st.characters(exclude_categories=("Cs",)), max_size=300)
 
@@ -27,9 +28,9 @@ def report(
 @pytest.mark.parametrize("code", Code)
 def test_the_error_report_for_every_code_is_valid_against_the_schema(code: Code) -> None:
     raw = report(code, "une cause / a cause", NO_REFERENCE)
-    assert pack().check_message(raw) == ()
+    assert pack().validate_message(raw).faults == ()
     content = orjson.loads(raw)["content"]
-    assert pack().check(orjson.dumps(content)) == ("RS-ERROR",)
+    assert valid(orjson.dumps(content)).models == ("RS-ERROR",)
     error = content[0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
     assert error["errorCode"] == {"statusCode": int(code), "statusString": code.name}
     assert (error["errorCause"], error["referencedDistributionID"]) == (
@@ -57,7 +58,7 @@ def test_the_error_codes_have_the_numbers_defined_by_the_protocol() -> None:
 def test_an_error_report_is_valid_for_any_cause_and_referenced_id(
     now: float, cause: str, reference: str, code: Code
 ) -> None:
-    assert pack().check_message(report(code, cause, reference, now)) == ()
+    assert pack().validate_message(report(code, cause, reference, now)).faults == ()
 
 
 def test_an_error_report_has_the_hub_as_sender_and_expires_after_a_day() -> None:

@@ -95,7 +95,7 @@ def test_an_overdue_notice_is_a_valid_report_with_the_dead_letter_code_and_marke
     made = notice(reason, version, form)
     text = made.body if form is Format.JSON else pack(version).xml.read_message(made.body).json
     error = error_of(orjson.loads(text))
-    assert pack(version).check_message(text) == () and made.queue == f"{SENDER}.in.info"
+    assert pack(version).validate_message(text).faults == () and made.queue == f"{SENDER}.in.info"
     assert (error["errorCode"]["statusCode"], error["referencedDistributionID"]) == (500, "its-id")
     assert all(
         word in error["errorCause"]
@@ -160,7 +160,10 @@ def test_broker_data_loss_gives_a_final_dead_letter_report_that_asks_the_sender_
 ) -> None:
     made = asked(msgspec.json.encode(Overdue("its-id", SENDER, recipient, Reason.LOST)))
     error = error_of(orjson.loads(made.body))
-    assert pack("v3").check_message(made.body) == () and error["errorCode"]["statusCode"] == 500
+    assert (
+        pack("v3").validate_message(made.body).faults == ()
+        and error["errorCode"]["statusCode"] == 500
+    )
     assert names.HEADER_NOT_FINAL not in (decoded(made.first, made.last).headers or {})
     text = error["errorCause"]
     assert all(

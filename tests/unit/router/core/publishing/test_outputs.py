@@ -158,7 +158,7 @@ def test_a_refusal_is_reported_to_the_error_inbox_of_the_client_that_owns_the_ro
     read = decoded(output.first, output.last)
     assert (read.content_type, read.delivery_mode, read.message_id) == ("application/json", 2, None)
     assert read.headers == {"x-hub-publish": 1}
-    assert pack().check_message(output.body) == ()
+    assert pack().validate_message(output.body).faults == ()
     assert (
         orjson.loads(output.body)["descriptor"]["explicitAddress"]["explicitAddressValue"]
         == FLAT.id

@@ -41,7 +41,7 @@ from tests.unit.router.core.making import (
     when,
 )
 from tests.unit.validators.forms import with_short_namespace
-from validators import ContentFaults, Fault
+from validators import Fault, Verdict
 
 # ---- what passes ---------------------------------------------------------------------------------
 
@@ -348,8 +348,8 @@ def test_a_refused_message_that_only_embeds_an_error_report_is_still_reported() 
 class PickyPack(EasyPack):
     """A fake pack whose fast validation rejects everything, but whose full one finds no error."""
 
-    def judge(self, content: object) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
-        raise ContentFaults([Fault("$", "model", "x", "object")])
+    def validate_content(self, content: object) -> Verdict:
+        return Verdict((), (Fault("$", "model", "x", "object"),))
 
 
 class OpenPack(EasyPack):
@@ -357,7 +357,7 @@ class OpenPack(EasyPack):
 
 
 class BrokenPack(EasyPack):
-    def judge(self, content: object) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
+    def validate_content(self, content: object) -> Verdict:
         raise ZeroDivisionError
 
 
@@ -378,7 +378,7 @@ def test_a_bug_in_validation_raises_instead_of_giving_a_routing_decision() -> No
 
 
 def test_invalid_content_in_a_valid_envelope_is_refused_as_invalid_with_its_message_id() -> None:
-    # Of which `check_message` would find nothing.
+    # Of which `validate_message` would find nothing.
     decision = decide(delivery(body()), rules(PickyPack()), NOW)
     assert (
         isinstance(decision, Refuse)

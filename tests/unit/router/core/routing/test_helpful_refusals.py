@@ -64,7 +64,7 @@ def test_a_town_code_of_corsica_is_refused_with_the_advice_to_omit_that_code(cod
     cause = refusal(body(content=[content])).cause
     assert "Corsica" in cause and "leave out inseeCode" in cause and code not in cause
     del case["createCase"]["location"]["city"]["inseeCode"]
-    assert pack().check_message(orjson.dumps(orjson.loads(body(content=[content])))) == ()
+    assert pack().validate_message(orjson.dumps(orjson.loads(body(content=[content])))).faults == ()
 
 
 def test_an_envelope_that_xml_cannot_carry_is_refused_with_the_name_of_the_field() -> None:

@@ -21,7 +21,7 @@ def test_only_the_steps_that_a_pack_can_carry_are_offered_and_written(
     for step in (*STEPS, "no step"):
         body = valid_acknowledgement(received, RECIPIENT, pack(name), step)
         assert (body is not None) == (step in offered)
-        assert body is None or not pack(name).check_message(body)
+        assert body is None or not pack(name).validate_message(body).faults
 
 
 def test_a_message_without_a_sender_has_no_acknowledgement() -> None:

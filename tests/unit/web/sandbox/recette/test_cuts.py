@@ -49,7 +49,8 @@ def test_the_robot_sends_twenty_different_valid_cases() -> None:
     run = begun("receive")
     contents = [*cuts.contents(run, 0, cuts.BEFORE_CUT), *cuts.contents(run, 0, cuts.AFTER_CUT)]
     assert len({values.case_of(each) for each in contents}) == 20
-    assert not any(PACK.check_case(*each.popitem(), "$") for each in contents)
+    for root, body in (each.popitem() for each in contents):
+        assert PACK.use_cases[root].validate(body).faults == ()
 
 
 def test_the_step_passes_with_the_last_acknowledgement_and_duplicates_count_once() -> None:

@@ -183,7 +183,7 @@ def with_habits(content: Content, habits: set[str], is_strict: bool) -> Content:
             if isinstance(each, list) and ids_in(each)
         }
     if "xml" in habits:
-        content = orjson.loads(PACK.xml.read_case(PACK.xml.write_case(orjson.dumps(content))).json)
+        content = orjson.loads(PACK.xml.read_file(PACK.xml.write_case(content))[0].json)
     return content
 
 
@@ -280,7 +280,7 @@ def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
             if step.type != "send":
                 continue
             for wrong in mistake(step, *right_messages(book, number)[at]):
-                if not PACK.check_case(step.root, wrong[step.root], "$"):
+                if not PACK.use_cases[step.root].validate(wrong[step.root]).faults:
                     variants.append((number, at, wrong))
     return variants
 
@@ -404,7 +404,7 @@ def test_an_injected_contradiction_of_earlier_messages_fails_exactly_its_accepta
         each
         for each in mistakes(book)
         for root, body in each[2].items()
-        if not PACK.check_case(root, body, "$")
+        if not PACK.use_cases[root].validate(body).faults
     ]
 
     @settings(max_examples=scale(60, 5000))

@@ -68,7 +68,7 @@ def play(case: RecetteCase, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str
         elif not step.is_answer:
             acknowledge(run, f"robot_{at}" + "x" * (at == wrong_at))
             path = "$.reference.distributionID" if at == wrong_at else path
-        assert PACK.check_case(step.root, content[step.root], "$") == ()
+        assert PACK.use_cases[step.root].validate(content[step.root]).faults == ()
         transitions.expire(run, NOW + 61, 0)
     return run, path
 

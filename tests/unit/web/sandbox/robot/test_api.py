@@ -85,4 +85,4 @@ def test_each_story_is_valid_in_a_case_of_the_robot(
 ) -> None:
     for models in map(pack, stories.cards()[story]["packs"]):
         ids = ROBOT.client.id, GUEST.client.id, case_for(message_store, story)
-        assert models.check_message(stories.message(story, models, *ids) or b"") == ()
+        assert models.validate_message(stories.message(story, models, *ids) or b"").faults == ()

@@ -46,7 +46,7 @@ def request_with(version: str = "v3", **fields: str) -> Received:
     envelope = orjson.loads(message("chest-request", version=version).body)
     body = use_case_of(envelope)["resourcesRequest"]
     (body if "status" in fields else body["request"]).update(fields)
-    assert pack(version).check_message(orjson.dumps(envelope)) == ()
+    assert pack(version).validate_message(orjson.dumps(envelope)).faults == ()
     return received(OTHER, orjson.dumps(envelope), next(_tags))
 
 

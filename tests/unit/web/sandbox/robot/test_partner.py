@@ -59,6 +59,8 @@ def test_the_robot_partner_sends_one_error_report_when_its_reply_would_be_too_la
 def test_the_oversized_reply_report_of_the_robot_partner_is_schema_valid(version: str) -> None:
     read = summary(stories.message("technical", pack(), OTHER, ROBOT.id) or b"")
     assert (
-        pack(version).check_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES))
+        pack(version)
+        .validate_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES))
+        .faults
         == ()
     )

@@ -73,11 +73,11 @@ def faults(pack: Pack, root: str, body: Any) -> set[tuple[str, str]]:
     if root == pack.manifest.header.root:
         whole = envelope_of({**body, "reference": {"distributionID": "fr.health.a_1"}})
         found, above = (
-            pack.check_message(dumped(whole)),
+            pack.validate_message(dumped(whole)).faults,
             "$.content.jsonContent.embeddedJsonContent.message",
         )
     else:
-        found, above = pack.check_case(root, body, "$"), "$"
+        found, above = pack.use_cases[root].validate(body).faults, "$"
     places = ((re.sub(r"\[\d+\]", "", fault.path), fault.rule) for fault in found)
     return {(place.removeprefix(above).removeprefix("."), rule) for place, rule in places}
 

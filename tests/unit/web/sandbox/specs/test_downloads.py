@@ -137,7 +137,7 @@ def test_each_asyncapi_example_is_valid_against_its_payload_schema(
             told["payload"]
         ), title
         assert of_any.is_valid(told["payload"]), title
-        assert pack(name).check_message(orjson.dumps(told["payload"])) == ()
+        assert pack(name).validate_message(orjson.dumps(told["payload"])).faults == ()
 
 
 def test_every_hub_error_code_is_documented_in_the_specifications() -> None:

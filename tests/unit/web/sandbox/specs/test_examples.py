@@ -19,14 +19,15 @@ def test_each_generated_example_message_is_valid_and_has_every_field(name: str) 
     models = Models(PACK_FOLDER.parent / name)
     for case in models.manifest.use_cases:
         body = example(models, case.root)
-        assert pack(name).check_case(case.root, body, "$") == ()
-        assert pack(name).warnings_of_case(case.root, body, "$") == ()
+        assert pack(name).use_cases[case.root].validate(body).faults == ()
+        assert pack(name).use_cases[case.root].validate(body).warnings == ()
         message = judge(pack(name), whole(models, case, "fr.health.samu1", "fr.health.samu2"))
         assert contradictions_in(message, pack(name), time.time(), "en") == []
-        reading = pack(name).xml.read_case(
-            pack(name).xml.write_case(orjson.dumps({case.root: body}))
+        reading = pack(name).xml.read_file(pack(name).xml.write_case({case.root: body}))[0]
+        assert (
+            pack(name).use_cases[case.root].validate(orjson.loads(reading.json)[case.root]).faults
+            == ()
         )
-        assert pack(name).check_case(case.root, orjson.loads(reading.json)[case.root], "$") == ()
         for field in models.by_name[case.model].values():
             value = body
             for step in field.path:

@@ -80,7 +80,7 @@ def samples(models: Models) -> dict[str, list[Any]]:
             orjson.loads(sample_message(models, pack, case, SENDER, RECIPIENT, "0123abcd")),
         ]
         bodies = [message_of(each)[case.root] for each in messages]
-        bodies += [value_of(pack._use_cases[case.root].node, chance) for _ in range(3)]
+        bodies += [value_of(pack.use_cases[case.root].node, chance) for _ in range(3)]
         found[MESSAGES] += messages
         found[case.root] = [{case.root: body} for body in bodies]
     return found
