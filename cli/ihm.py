@@ -144,12 +144,12 @@ def revoke(
     expired. Those keys work until their certificates are revoked.
     """
     from admin.downloads import downloaded_keys
-    from router.observe.audit import Audit, Outcome
+    from router.observe.audit import Audit, AuditOutcome
 
     with _access(context, config) as (settings, access):
         with _begin(settings, "ihm revoke", guest=guest) as begun:
             if not (ended := access.revoke(guest)):
-                begun.end(Outcome.FAILURE)
+                begun.end(AuditOutcome.FAILURE)
         if ended:
             say(
                 f"{ended} invitations or logins ended"

@@ -19,7 +19,7 @@ from clientlib.connect import ClientError, directory_in_force
 from clientlib.display import printable, printable_body
 from router.core.directory.version import Version
 from router.core.protocol.message_ids import redact
-from router.observe.audit import Audit, Begun, Outcome
+from router.observe.audit import Audit, AuditOutcome, Begun
 from router.settings.config import Config
 
 Vhost = Annotated[str, typer.Option(help="Only this vhost; by default all vhosts.")]
@@ -141,11 +141,13 @@ async def _replay_all(
                 async for result in results:
                     name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
                     if result.why:
-                        choice.end(Outcome.UNKNOWN if result.is_unanswered else Outcome.FAILURE)
+                        choice.end(
+                            AuditOutcome.UNKNOWN if result.is_unanswered else AuditOutcome.FAILURE
+                        )
                         failed += 1
                         say(f"hubex: {name_of}: {result.why}", err=True)
                     else:
-                        choice.end(Outcome.SUCCESS)
+                        choice.end(AuditOutcome.SUCCESS)
                         done += 1
                         say(f"replayed {name_of}  to {result.queue}")
     return done, failed
@@ -162,7 +164,7 @@ def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
             for name in _vhosts(await directory_in_force(settings), vhost):
                 async with aclosing(drop(settings, name, choice, tell)) as dropped:
                     async for parked in dropped:
-                        choice.end(Outcome.SUCCESS)
+                        choice.end(AuditOutcome.SUCCESS)
                         seen.add(parked.id)
                         say(f"dropped {parked.id}  {printable(parked.reference)}")
 
@@ -195,7 +197,7 @@ class _AuditedChoice(ExitStack):
             self._last = self.enter_context(_begin(self._audit, self._action, parked))
         return is_chosen
 
-    def end(self, outcome: Outcome) -> None:
+    def end(self, outcome: AuditOutcome) -> None:
         """Record the outcome for the message that was chosen last."""
         self._last.end(outcome)
 

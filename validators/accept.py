@@ -18,8 +18,8 @@ from typing import Annotated, Any, Final, Literal, NamedTuple
 import msgspec
 from msgspec import Meta
 
-from validators.dates import STRICT, STRICT_WITHOUT_FRACTION, is_date
-from validators.explain import is_valid_text
+from validators.dates import MODEL_FORMAT, STRICT, is_date
+from validators.explain import valid_codes
 from validators.model import Array, Boolean, Node, Number, Object, Text
 from validators.patterns import Matcher, matcher
 
@@ -33,7 +33,7 @@ The national models need a few hundred lines, with shared classes inlined.
 
 _INT64: Final = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 _match_date_time: Final = re.compile(STRICT).match
-_match_model_date_time: Final = re.compile(STRICT_WITHOUT_FRACTION).match
+_match_model_date_time: Final = re.compile(MODEL_FORMAT).fullmatch
 
 Check = Callable[[Any, list[str]], bool]
 """Returns whether a decoded Struct is valid, and adds to the list its unlisted codes.
@@ -108,15 +108,10 @@ def _text_type(node: Text) -> Any:
     The type of an enum replaces the field's other checks.
     """
     if node.codes is not None:
-        valid = _valid_codes(node.codes, node)
+        valid = tuple(sorted(valid_codes(node)))
         return Literal[valid] if valid else None
     has_own_time_pattern = node.date_time and node.pattern and not _is_model_date_time(node)
     return None if has_own_time_pattern else str
-
-
-def _valid_codes(codes: Iterable[str], node: Text) -> tuple[str, ...]:
-    """Return those codes of a field's own list that also satisfy its pattern and limits."""
-    return tuple(code for code in codes if not node.is_restricted or is_valid_text(code, node))
 
 
 def _is_model_date_time(node: Text) -> bool:
@@ -215,7 +210,7 @@ class _Writer:
     def _text(self, variable: str, node: Text, depth: int) -> None:
         if node.nomenclature_codes is not None:
             # A published code is checked here, once, and needs no other check in a message.
-            listed = self._name(frozenset(_valid_codes(node.nomenclature_codes, node)))
+            listed = self._name(valid_codes(node) & node.nomenclature_codes)
             self.add(depth, f"if {variable} not in {listed}:")
             depth += 1
             self.add(depth, f"unlisted.append({variable})")
@@ -368,7 +363,8 @@ class Acceptor:
         unlisted: list[str] = []
         for at in range(0, len(made), 2):
             case = self._cases.get(type(made[at]))
-            if case is None or not case.check(made[at + 1], unlisted):
+            message = made[at + 1]
+            if case is None or type(message) in self._cases or not case.check(message, unlisted):
                 return None
             models = (*models, case.model) if models else case.alone
         return Accepted(models, bool(unlisted))

@@ -18,7 +18,7 @@ _DAY: Final = (
 _CLOCK: Final = r"(?:[01][0-9]|2[0-3]):[0-5][0-9]"
 _OFFSET: Final = rf"[+-]{_CLOCK}"
 
-STRICT_WITHOUT_FRACTION: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}\Z"
+MODEL_FORMAT: Final = rf"{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}"
 """Matches the valid date-times in the national models' format, except those of 29 February."""
 STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 """Matches valid date-times, except those of 29 February or in lower case."""

@@ -46,6 +46,14 @@ def is_valid_text(text: str, node: Text) -> bool:
     return not findings.faults()
 
 
+@lru_cache(maxsize=4096)
+def valid_codes(node: Text) -> frozenset[str]:
+    """Return those `listed_codes` of a field that also satisfy its pattern and limits."""
+    if not node.is_restricted:
+        return node.listed_codes
+    return frozenset(code for code in node.listed_codes if is_valid_text(code, node))
+
+
 def expected_kind(node: Node) -> str:
     """Return the JSON type that a node expects."""
     match node:
@@ -70,9 +78,9 @@ def _fields_of(node: Object) -> tuple[_Field, ...]:
 
 def _sure_texts(node: Node) -> Container[str] | None:
     """Return the strings that are valid for a node without any check, or None if all are."""
-    if not isinstance(node, Text) or node.is_restricted:
+    if not isinstance(node, Text):
         return ()
-    return None if node.codes is None else frozenset(node.codes)
+    return None if node.codes is None and not node.is_restricted else valid_codes(node)
 
 
 def _object(value: Any, node: Object, path: str, findings: Findings) -> None:

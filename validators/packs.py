@@ -40,7 +40,7 @@ from validators.xml import XmlForm
 class Verdict(msgspec.Struct, frozen=True, gc=False):
     """The result of a validation. `models` names the type of each element, such as "RC-EDA".
 
-    With `faults`, the `models` are a guess, and there are no `warnings` about unlisted codes.
+    With `faults`, the `models` are missing or a guess. `warnings` are about unlisted codes.
     """
 
     models: tuple[str, ...]
@@ -110,6 +110,7 @@ class Pack:
         self._header = header
         self.use_cases = use_cases
         """The model of each type of content, by its root element."""
+        self._nodes = {root: model.node for root, model in use_cases.items()}
         self._headed = frozenset(case.root for case in manifest.use_cases if case.header)
         self._acceptor_by_root: dict[str, Acceptor] = {}
 
@@ -141,13 +142,11 @@ class Pack:
 
         The types of content are keyed by their root element.
         """
-        cases = {root: model.node for root, model in self.use_cases.items()}
-        return self._envelope.node, self._header.node, cases
+        return self._envelope.node, self._header.node, self._nodes
 
     def class_of(self, root: str) -> Object | None:
         """Return the schema tree of the content with this root element, if the pack has one."""
-        model = self.use_cases.get(root)
-        return None if model is None else model.node
+        return self._nodes.get(root)
 
     def validate_content(self, content: bytes | msgspec.Raw) -> Verdict:
         """Validate the raw JSON of an envelope's field `content`."""
@@ -174,10 +173,11 @@ class Pack:
             value = parse(body) if value is None else value
             duplicates = self._repeats(mark_duplicates(body, value))
         except ContentFaults as unreadable:
-            return Verdict(self.models_in(value), unreadable.faults)
+            return Verdict(self._models_in(value), unreadable.faults)
         accepted = None if duplicates else self._accept_message(body, value)
         if accepted is None:
-            return self._validate_slowly(value, self._envelope, duplicates)
+            verdict = self._validate_slowly(value, self._envelope, duplicates)
+            return Verdict(self._models_in(value), verdict.faults, verdict.warnings)
         warnings = self._warnings_in(value) if accepted.has_unlisted_codes else ()
         return Verdict(accepted.models, warnings=warnings)
 
@@ -201,12 +201,11 @@ class Pack:
 
         What the fast path has not accepted is nearly always invalid, so the walk comes first.
         """
-        models = self.models_in(value)
         if faults := self._faults(value, outline, duplicates):
-            return Verdict(models, faults)
+            return Verdict((), faults)
         if outline.valid(value) and all(self._is_valid(each) for _, each in _messages(value)):
-            return Verdict(models, warnings=self._warnings_in(value))
-        return Verdict(models, _unnamed(outline, "$"))
+            return Verdict(self._models_in(value), warnings=self._warnings_in(value))
+        return Verdict((), _unnamed(outline, "$"))
 
     def _warnings_in(self, value: Any) -> tuple[Fault, ...]:
         found: list[Fault] = []
@@ -217,7 +216,7 @@ class Pack:
                 model.nomenclatures.warnings(message[root], model.node, case_path, found)
         return tuple(found)
 
-    def models_in(self, value: Any) -> tuple[str, ...]:
+    def _models_in(self, value: Any) -> tuple[str, ...]:
         """Guess the models of a parsed message from its root elements, without validating it."""
         return tuple(
             model.name

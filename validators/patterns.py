@@ -1,7 +1,7 @@
 r"""Matches JSON Schema patterns (ECMA-262) with RE2, whose time is linear in the text's length.
 
 Python's `re` backtracks: with the national pattern for ids, a crafted text of 64 characters takes
-minutes. It is used only for plain patterns, such as a postcode's, which leave it next to no choice.
+minutes.
 
 `$` matches only the end of the text, `\d` and `\w` are ASCII, and `.` excludes the four line
 terminators. Only syntax that means the same in ECMA-262 and RE2 is accepted: no look-around,
@@ -34,11 +34,6 @@ _ANCHOR: Final = r"(?<![^|])\^|\$(?![^|])"
 _TOKEN: Final = re.compile(
     rf"(?P<atom>{_CHARACTER}|\))(?P<repeat>{_REPEAT}|)|\((?:\?:)?|\||{_ANCHOR}"
 )
-
-_PLAIN_CLASS: Final = r"\[(?:[A-Za-z0-9](?:-[A-Za-z0-9])?|\\[d.+-])+\]"
-_PLAIN_PIECE: Final = rf"(?:[A-Za-z0-9-]|\\[d.+-]|{_PLAIN_CLASS})(?:\?|\{{\d\d?(?:,\d\d?)?\}})?"
-_PLAIN: Final = re.compile(rf"\^(?:{_PLAIN_PIECE}|\((?:{_PLAIN_PIECE}|\|)+\)\??)+\$")
-"""Matches an anchored pattern of ASCII characters, with no open repeat and no repeated group."""
 
 _OPTIONS: Final = re2.Options()
 _OPTIONS.log_errors = False  # else it writes to standard error
@@ -84,15 +79,7 @@ def matcher(pattern: str, *, whole: bool = False) -> Matcher:
         raise PatternError(
             "pattern not understood: check its groups and ranges, and repeat 1000 times at most"
         ) from None
-    if _is_plain(pattern):  # `re` takes a fifth of the time of a call to RE2
-        return re.compile(pattern[1:-1], re.ASCII).fullmatch
     return _Results(compiled.Match).__getitem__
-
-
-def _is_plain(pattern: str) -> bool:
-    """Return whether `re` reads a pattern as ECMA-262 does, and has few ways to try on any text."""
-    has_few_choices = pattern.count(",") <= 1 and pattern.count("?") + pattern.count("|") <= 3
-    return has_few_choices and _PLAIN.fullmatch(pattern) is not None
 
 
 def shortest_match(pattern: str) -> str:

@@ -73,10 +73,10 @@ def parse(body: bytes | msgspec.Raw) -> Any:
     Also refuses a byte-order mark, more than 1024 levels, numbers beyond a double, and lone
     surrogates.
     """
-    refuse_other_encodings(body)
     try:
         return orjson.loads(memoryview(body))
     except orjson.JSONDecodeError as error:
+        refuse_other_encodings(body)
         begins = bytes(memoryview(body)[:3])
         refuse_wide(begins)
         if error.msg.startswith("depth limit"):  # orjson's errors have no code

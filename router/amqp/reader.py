@@ -294,7 +294,6 @@ class Inbound:
             ):
                 properties = data[at + _BEFORE_PROPERTIES_BYTES : behind_header - 1]
                 body = data[behind_header + 7 : after - 1]
-                # Positional for speed (docs/reference/figures.md#cost-of-a-message).
                 events.append(
                     ReceivedMessage(
                         channel,

@@ -35,7 +35,7 @@ class AuditError(OSError):
     """The audit file cannot be written or read. The error text is one line."""
 
 
-class Outcome(StrEnum):
+class AuditOutcome(StrEnum):
     """How an action ended, in the words of Elastic Common Schema."""
 
     SUCCESS = "success"
@@ -58,13 +58,13 @@ class Begun:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         if kind is None:
-            self.end(Outcome.SUCCESS)
+            self.end(AuditOutcome.SUCCESS)
         elif issubclass(kind, Exception) and not issubclass(kind, TimeoutError):
-            self.end(Outcome.FAILURE)
+            self.end(AuditOutcome.FAILURE)
         else:
-            self.end(Outcome.UNKNOWN)
+            self.end(AuditOutcome.UNKNOWN)
 
-    def end(self, outcome: Outcome) -> None:
+    def end(self, outcome: AuditOutcome) -> None:
         """Record the first outcome given. A failure to write only warns: it undoes nothing."""
         if not self._has_ended:
             self._has_ended = True
@@ -101,7 +101,7 @@ class Audit:
         short = {name: value for name, value in facts.items() if name not in _PLAN}
         return Begun(self, {"of": action, "begun_at": msgspec.to_builtins(at), **short})
 
-    def note(self, action: str, outcome: Outcome, /, **facts: AuditFact) -> None:
+    def note(self, action: str, outcome: AuditOutcome, /, **facts: AuditFact) -> None:
         """Record, in one line, what has already ended. Raises AuditError."""
         self._write(action, {"outcome": outcome.value, **facts})
 

@@ -182,8 +182,8 @@ class MessageEvent(Event):
     An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the
     last confirm. So an event always has a later time than the event that caused it.
 
-    The recorder passes the fields up to `life_ms` by position, for speed: keep their order. The
-    watch's file knows the fields by their names here: give a new one a default, and rename none.
+    The watch's file knows the fields by their names here: give a new one a default, and rename
+    none.
     """
 
     distribution_id: str = ""

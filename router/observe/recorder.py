@@ -16,11 +16,11 @@ import time
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from functools import lru_cache
-from hashlib import sha256
 from math import inf
 from typing import Final
 
 from router import names
+from router.amqp.properties import Properties
 from router.cause import RULES_OF_THE_HUB, BrokenRule, Cause
 from router.core.directory.clients import Client
 from router.core.limits.quota import Use
@@ -44,7 +44,6 @@ from router.core.routing.decisions import (
 )
 from router.core.routing.delivery import Delivery, Role, UndeliverableReason
 from router.core.routing.parking import report_due
-from router.names import MAX_ID_CHARACTERS
 from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent
@@ -60,12 +59,6 @@ _TRACEPARENT: Final = re.compile(
     rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})"
 )
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-# Enum members are looked up once, because each lookup costs time on the path of every message.
-_OVERDUE = Role.OVERDUE
-_DEAD_INBOX = Role.DEAD_INBOX
-_BUG = UndeliverableReason.BUG
-_RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
-_FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
 
 class Recorder:
@@ -143,7 +136,7 @@ class Recorder:
         A message that a test client has published is also passed to `offer_copy`. A request of the
         watch for a report is ignored. `wall` is the current time in epoch seconds.
         """
-        if delivery.role is _OVERDUE:
+        if delivery.role is Role.OVERDUE:
             return
         self._received.n += 1
         self._tallies.received(delivery)
@@ -151,12 +144,10 @@ class Recorder:
             self._at_seconds = wall
         delivery.decided_at = self._at_seconds
         decision = delivery.decision
-        body = delivery.body
         # In any other queue, the body may be one that the hub has converted, or that another client
         # has sent.
         if decision.client_id in self._test_clients and delivery.role is Role.DISPATCH:
-            self._offer_copy(SandboxCopy(self._vhost, decision.client_id, wall, body))
-        delivery.body_sha256 = sha256(body).hexdigest()
+            self._offer_copy(SandboxCopy(self._vhost, decision.client_id, wall, delivery.body))
         if _is_first_forward(delivery):
             self._deferred[delivery] = decision.facts
         else:
@@ -172,119 +163,72 @@ class Recorder:
                 self._write_received(delivery, self._deferred.pop(delivery))
 
     def _write_received(self, delivery: Delivery, facts: Facts) -> None:
-        self._write(
-            MessageEvent(
-                _utc(delivery.decided_at),
-                "info",
-                _RECEIVED_TEXT,
-                "received",
-                MESSAGES,
-                self._worker,
-                self._vhost,
-                facts.distribution_id or _reference(delivery.decision),
-                facts.message_id,
-                facts.case_id,
-                facts.references,
-                facts.sender,
-                facts.recipient,
-                facts.kind,
-                facts.use_case,
-                delivery.decision.client_id[:MAX_ID_CHARACTERS],
-                delivery.queue,
-                delivery.body_sha256,
-                len(delivery.body),
-                delivery.attempt,
-                delivery.redelivered,
-                delivery.replayed,
-            )
-        )
+        event = self._event(Action.RECEIVED, delivery, facts, delivery.queue)
+        event.body_sha256 = delivery.body_sha256
+        event.attempt = delivery.attempt
+        event.redelivered = delivery.redelivered
+        self._write(event)
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
         """Log and count the outcome of a delivery, after all its publishes have been answered."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
         deferred_facts = self._deferred.pop(delivery, None)
-        if not isinstance(decision, (Forward, Relay)):
+        if isinstance(decision, (Forward, Relay)):
+            event = self._forward(delivery, decision)
+            if deferred_facts is not None:
+                event.body_sha256 = delivery.body_sha256
+        else:
             if deferred_facts is not None:
                 self._write_received(delivery, deferred_facts)
             assert not isinstance(decision, (Wait, Convert))  # a waiting message is not settled
-            self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
-            return
+            other = self._other_outcome(delivery, decision)
+            if other is None:
+                return
+            event = other
+        if decision.facts.trial is not None and not isinstance(decision, Retry):
+            self._add_trial(event, decision.facts.trial)
+        event.duration_ns = int(latency_seconds * 1e9)
+        self._write(
+            event if delivery.unreported is None else self._as_undeliverable(event, delivery)
+        )
+
+    def _forward(self, delivery: Delivery, decision: Forward | Relay) -> MessageEvent:
+        """Count a message that is in its inbox, and return its event."""
         self._forwarded.n += 1
         self._tallies.forwarded(delivery, decision)
         if delivery.possible_duplicate:
             self._possible_duplicates.n += 1
-        if isinstance(decision, Forward):
-            converted = decision.converted_to.value if decision.converted_to is not None else ""
-            inbox_vhost = ""
-        else:
-            converted = decision.conversion
-            inbox_vhost = decision.vhost
-        if converted:
-            self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
-        text = _FORWARDED_TEXT
-        for warning in decision.warnings:
-            self._count_warning(warning)
-            if warning.rule == LEFT_OUT:
-                text = events.LEFT_OUT_TEXT
-        has_headers = delivery.properties is not None and delivery.properties.headers.texts
-        # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
-        event = MessageEvent(
-            _utc(delivery.decided_at or self._at_seconds),
-            "info",
-            text,
-            "forwarded",
-            MESSAGES,
-            self._worker,
-            self._vhost,
-            facts.distribution_id,
-            facts.message_id,
-            facts.case_id,
-            facts.references,
-            facts.sender,
-            facts.recipient,
-            facts.kind,
-            facts.use_case,
-            decision.client_id,
-            decision.queue,
-            "" if deferred_facts is None else delivery.body_sha256,
-            len(delivery.body),
-            0,
-            delivery.redelivered,
-            delivery.replayed,
-            delivery.possible_duplicate,
-            events.SUCCESS,
-            int(latency_seconds * 1e9),
-            delivery.transient,
-            converted,
-            ", ".join(decision.lost) if decision.lost else "",
-            ", ".join(decision.filled) if decision.filled else "",
-            len(decision.warnings),
-            facts.ack_refused,
-            facts.ack_step,
-            inbox_vhost,
-            _traceparent(delivery) if has_headers else "",
-            decision.expiration_ms or 0,
-        )
+        event = self._outcome_event(Action.FORWARDED, delivery, "", decision.queue)
+        event.redelivered = delivery.redelivered
+        event.not_persistent = delivery.transient
+        event.life_ms = decision.expiration_ms or 0
         event.waited_ns = delivery.waited_ms * 1_000_000
+        if facts.kind in names.ABOUT_ANOTHER:
+            event.ack_refused = facts.ack_refused
+            event.ack_step = facts.ack_step
         if decision.warnings:
-            event.faults = warned_rules(decision.warnings)
-        if facts.is_exercise:
-            event.exercise = True
-        if facts.more_references:
-            event.more_references = facts.more_references
-        if facts.trial is not None:
-            self._add_trial(event, facts.trial)
-        if type(decision) is Relay:
-            if decision.use_cases != (facts.use_case,):
+            self._add_warnings(event, decision.warnings)
+        if isinstance(decision, Relay) or decision.converted_to is not None:
+            self._add_conversion(event, decision)
+        return event
+
+    def _add_conversion(self, event: MessageEvent, decision: Forward | Relay) -> None:
+        """Count a change of format or of models, and describe it in the event."""
+        if isinstance(decision, Forward):
+            event.converted = decision.converted_to.value if decision.converted_to else ""
+        else:
+            event.converted = decision.conversion
+            event.inbox_vhost = decision.vhost
+            if decision.use_cases != (decision.facts.use_case,):
                 event.delivered_as = decision.use_cases
             if decision.left_out is not None:
                 event.status_code = int(decision.left_out.code)
                 event.cause = _loggable_cause(decision.left_out)
-        self._write(
-            event if delivery.unreported is None else self._as_undeliverable(event, delivery)
-        )
+        event.lost = ", ".join(decision.lost)
+        event.filled = ", ".join(decision.filled)
+        self._counts.cell("hubex_messages_converted_total", self._vhost, event.converted).n += 1
 
     def write_records(self) -> None:
         """Write the log out now if a report was logged as undeliverable since the last call.
@@ -319,7 +263,7 @@ class Recorder:
         if event.level == "info":
             event.level = "warning"
         # After an internal error, do not build the report again: that may be what failed.
-        if reason is not _BUG and (report := report_due(delivery)) is not None:
+        if reason is not UndeliverableReason.BUG and (report := report_due(delivery)) is not None:
             event.status_code = int(report.code)
             event.cause = _loggable_cause(report)
         elif not event.status_code:  # a client's own report, whose cause is payload
@@ -333,24 +277,29 @@ class Recorder:
         if result.error:
             self._trial_failed(result)
 
-    def _count_warning(self, warning: Fault) -> None:
-        """Count a message's code that its published code list lacks, by field and list.
+    def _add_warnings(self, event: MessageEvent, warnings: tuple[Fault, ...]) -> None:
+        """Add warnings to an event, and count each code that its published code list lacks.
 
-        Other warnings are not counted. Both labels come from the pack, not from the message.
+        Both labels of the count, the field and the list, come from the pack, not from the message.
         """
-        if warning.rule == NOMENCLATURE_RULE:
-            labels = self._vhost, field_of(warning), warning.expected
-            self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
+        event.warnings = len(warnings)
+        event.faults = warned_rules(warnings)
+        for warning in warnings:
+            if warning.rule == LEFT_OUT:
+                event.text = events.LEFT_OUT_TEXT
+            elif warning.rule == NOMENCLATURE_RULE:
+                labels = self._vhost, field_of(warning), warning.expected
+                self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
 
-    def _settled_otherwise(
-        self, delivery: Delivery, decision: Refuse | Park | Discard | Retry, duration_ns: int
-    ) -> None:
-        """Log and count the outcome of a delivery that was not forwarded."""
+    def _other_outcome(
+        self, delivery: Delivery, decision: Refuse | Park | Discard | Retry
+    ) -> MessageEvent | None:
+        """Count the outcome of a delivery that was not forwarded, and return its event, if any."""
         if isinstance(decision, Refuse):
             event = self._refusal(delivery, decision)
         elif isinstance(decision, Park):
             self._counts.cell("hubex_messages_parked_total", self._vhost, decision.reason).n += 1
-            event = self._event(Action.PARKED, delivery, decision.reason, names.PARKED)
+            event = self._outcome_event(Action.PARKED, delivery, decision.reason, names.PARKED)
             if decision.refused is not None:
                 self._add_refusal(event, decision.refused)
                 event.faults = _own_faults(decision.refused)
@@ -359,40 +308,32 @@ class Recorder:
         elif isinstance(decision, Retry):
             delay = names.RETRY_QUEUES[min(delivery.attempt, len(names.RETRY_QUEUES) - 1)].name
             self._counts.cell("hubex_messages_retried_total", self._vhost, delay).n += 1
-            if delivery.role is _OVERDUE:
-                return  # the watch's request is retried, not the message that it names
-            event = self._event(Action.RETRIED, delivery, decision.reason, delay)
+            if delivery.role is Role.OVERDUE:
+                return None  # the watch's request is retried, not the message that it names
+            event = self._outcome_event(Action.RETRIED, delivery, decision.reason, delay)
         elif decision.reason == names.REASON_PARKED_EXPIRED:
             event = self._discarded(Action.EXPIRED, delivery, decision)
-        elif delivery.role is not _OVERDUE:
+        elif delivery.role is not Role.OVERDUE:
             event = self._discarded(Action.DISCARDED, delivery, decision)
         else:
             event = self._requested_report(delivery, decision)
-        if delivery.role is not _OVERDUE:
+        if delivery.role is not Role.OVERDUE:
             self._tallies.ended(delivery)
-        if decision.facts.trial is not None and not isinstance(decision, Retry):
-            self._add_trial(event, decision.facts.trial)
-        event.duration_ns = duration_ns
-        self._write(
-            event if delivery.unreported is None else self._as_undeliverable(event, delivery)
-        )
+        return event
 
-    def _event(self, action: str, delivery: Delivery, reason: str, queue: str = "") -> MessageEvent:
-        """Build the event of an outcome other than a forward.
-
-        The fields are passed by position for speed: a flood causes thousands of these a second.
-        """
+    def _event(self, action: str, delivery: Delivery, facts: Facts, queue: str) -> MessageEvent:
+        """Build an event with the fields that every step of a message has."""
         decision = delivery.decision
-        (level, text, outcome) = ACTIONS[action]
-        facts = decision.facts
+        level, text, outcome = ACTIONS[action]
+        at = _utc(delivery.decided_at or time.time())
         event = MessageEvent(
-            at=_utc(delivery.decided_at or time.time()),
-            level=level,
-            text=text,
-            action=action,
-            dataset=MESSAGES,
-            worker=self._worker,
-            vhost=self._vhost,
+            at,
+            level,
+            text,
+            action,
+            MESSAGES,
+            self._worker,
+            self._vhost,
             distribution_id=facts.distribution_id or _reference(decision),
             message_id=facts.message_id,
             case_id=facts.case_id,
@@ -403,14 +344,23 @@ class Recorder:
             use_case=facts.use_case,
             client=cut(decision.client_id),
             queue=queue,
+            body_bytes=len(delivery.body),
         )
         event.outcome = outcome
         event.replayed = delivery.replayed
-        event.exercise = facts.is_exercise
+        return event
+
+    def _outcome_event(
+        self, action: str, delivery: Delivery, reason: str, queue: str = ""
+    ) -> MessageEvent:
+        """Build an event with the fields that every outcome has."""
+        facts = delivery.decision.facts
+        event = self._event(action, delivery, facts, queue)
         event.reason = reason
-        event.body_bytes = len(delivery.body)
+        event.exercise = facts.is_exercise
         event.possible_duplicate = delivery.possible_duplicate
-        event.traceparent = _traceparent(delivery)
+        if delivery.properties is not None and delivery.properties.headers.texts:
+            event.traceparent = _traceparent(delivery.properties)
         event.more_references = facts.more_references
         return event
 
@@ -422,11 +372,11 @@ class Recorder:
             if refusal.client is not None and delivery.unreported is None
             else ""
         )
-        event = self._event(Action.REFUSED, delivery, refusal.code.name, inbox)
+        event = self._outcome_event(Action.REFUSED, delivery, refusal.code.name, inbox)
         self._add_refusal(event, refusal)
         if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
             event.body_sha256 = delivery.body_sha256
-        if delivery.role is _DEAD_INBOX:
+        if delivery.role is Role.DEAD_INBOX:
             reason, died_in = delivery.death()
             self._tallies.dead_letter(died_in)
             event.reason = cut(reason)
@@ -446,7 +396,7 @@ class Recorder:
 
     def _discarded(self, action: str, delivery: Delivery, decision: Discard) -> MessageEvent:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
-        return self._event(action, delivery, decision.reason)
+        return self._outcome_event(action, delivery, decision.reason)
 
     def _requested_report(self, delivery: Delivery, decision: Discard) -> MessageEvent:
         """Return the event of a report about a late or lost message, as `hubex watch` requested."""
@@ -456,7 +406,7 @@ class Recorder:
             action = Action.LOST
         else:
             action = Action.NOTICED if is_sent else Action.UNREPORTED
-        event = self._event(action, delivery, decision.reason)
+        event = self._outcome_event(action, delivery, decision.reason)
         event.body_bytes = 0  # the body is the request's
         if is_sent and report is not None and report.client is not None:
             event.status_code = int(report.code)
@@ -522,7 +472,7 @@ class Recorder:
             "a decision failed: the message is parked if it can be, and else recorded",
             error=type(error).__name__,
             place=traceback_of(error).partition(" < ")[0],
-            body_sha256=sha256(delivery.body).hexdigest(),
+            body_sha256=delivery.body_sha256,
         )
 
     def notice(self, level: events.Level, name: str, text: str, **facts: events.Fact) -> None:
@@ -558,16 +508,12 @@ def _utc(seconds: float) -> datetime:
     return datetime.fromtimestamp(seconds, UTC)
 
 
-def _traceparent(delivery: Delivery) -> str:
+def _traceparent(properties: Properties) -> str:
     """Return the header `traceparent`, or "" if it is missing or malformed.
 
     A malformed header could hold any text, and must not reach the log.
     """
-    entry = (
-        delivery.properties.headers.texts.get("traceparent")
-        if delivery.properties is not None
-        else None
-    )
+    entry = properties.headers.texts.get("traceparent")
     found = _TRACEPARENT.match(entry) if entry else None
     return found[1].decode() if found else ""
 

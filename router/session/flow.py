@@ -27,10 +27,6 @@ from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState, SessionState
 
-# Looking up an enum member is slow, so those that every message needs are bound once.
-_OPEN = PipelineState.OPEN
-_CONFIRMED = Outcome.CONFIRMED
-
 SLICE_DELIVERIES: Final = 16
 """The most deliveries that one pipeline handles in a row. They take a few milliseconds."""
 TURN_SECONDS: Final = 0.010
@@ -108,23 +104,22 @@ class Flow:
                     self._channel_closed(self.by_consume.get(event.channel))
                 continue
             pipeline = self.by_consume.get(event.channel)
-            if pipeline is None or pipeline.state is not _OPEN:
+            if pipeline is None or pipeline.state is not PipelineState.OPEN:
                 continue
             queue, role = pipeline.source
             raw_properties, waited_ms = pipeline.stamps.read(event.raw_properties, now)
-            # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
             pipeline.inputs.arrive(
                 Delivery(
-                    queue,
-                    role,
-                    event.tag,
-                    event.redelivered,
-                    event.exchange,
-                    event.routing_key,
-                    raw_properties,
-                    event.body,
-                    now,
-                    waited_ms,
+                    queue=queue,
+                    role=role,
+                    tag=event.tag,
+                    redelivered=event.redelivered,
+                    exchange=event.exchange,
+                    routing_key=event.routing_key,
+                    raw_properties=raw_properties,
+                    body=event.body,
+                    received_at=now,
+                    waited_ms=waited_ms,
                 )
             )
             pipeline.delivered_at = now
@@ -156,7 +151,9 @@ class Flow:
         """Handle the broker's confirm or nack for one or more publishes of a pipeline."""
         for output in pipeline.outputs.take(confirm.number, confirm.multiple):
             if output.returned or confirm.stored:
-                pipeline.finish(output, Outcome.RETURNED if output.returned else _CONFIRMED, now)
+                pipeline.finish(
+                    output, Outcome.RETURNED if output.returned else Outcome.CONFIRMED, now
+                )
             elif output.exchange == INBOX_EXCHANGE:
                 self.answered(
                     output, self.shared.breaker.nacked(output.queue, now - output.published_at), now

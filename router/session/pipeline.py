@@ -58,12 +58,7 @@ from router.session.outbox import Broken, CatchUp, Measure, ProbeRequest, Resubs
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
 
-# Looking up an enum member is slow, so those that every message needs are bound once.
-_UNSETTLED = DeliveryState.UNSETTLED
-_SETTLED = DeliveryState.SETTLED
-_DONE = Step.DONE
-_CONFIRMED = Outcome.CONFIRMED
-_PASS = Admission.PASS
+_RETRY_REASONS: Final = {outcome: f"publish_{outcome.name.lower()}" for outcome in Outcome}
 _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
 """The roles of the queues that clients can fill at will, so that quotas must apply.
 
@@ -169,7 +164,7 @@ class Pipeline:
             if not waiting.admit(delivery, shared.rules.directory, shared.clock()):
                 return
 
-        inputs.move(delivery, _UNSETTLED)
+        inputs.move(delivery, DeliveryState.UNSETTLED)
         self._suspects.mark(delivery)
         try:
             self._decide(delivery)
@@ -296,7 +291,7 @@ class Pipeline:
             is_harmless=delivery.is_harmless,
         )
         delivery.was_measured = False
-        if admission is _PASS:
+        if admission is Admission.PASS:
             return account
         if admission is Admission.MEASURE:
             self._pause_to_measure(delivery, decision.client, account)
@@ -360,7 +355,7 @@ class Pipeline:
             if done:
                 waiting.ready.append(delivery)
             else:
-                self.inputs.move(delivery, _UNSETTLED)
+                self.inputs.move(delivery, DeliveryState.UNSETTLED)
                 self._retry(delivery, "cases_unread")
 
     def _handle_internal_error(self, delivery: Delivery, error: Exception) -> None:
@@ -389,7 +384,7 @@ class Pipeline:
         shared = self._shared
         delivery = output.delivery
         if output.body is not delivery.body:
-            self.inputs.move(delivery, _UNSETTLED, len(output.body))
+            self.inputs.move(delivery, DeliveryState.UNSETTLED, len(output.body))
         if output.vhost:
             shared.outbox.relayed.append(output)
         elif output.queue not in shared.breaker.open:
@@ -491,7 +486,7 @@ class Pipeline:
         """
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
-        if outcome is _CONFIRMED and output.account is not None:
+        if outcome is Outcome.CONFIRMED and output.account is not None:
             output.account.confirmed(delivery.party, delivery.traffic, len(output.body))
         if output.unit is not None:
             decisive = outputs.collect(output, outcome)
@@ -501,7 +496,7 @@ class Pipeline:
         if delivery.ledger is not self.inputs:
             return  # its channel is gone: the broker redelivers the input
         step = TABLE[output.kind, outcome]
-        if step is _DONE:
+        if step is Step.DONE:
             return self._settle(delivery)
         try:
             # A full `info` inbox is never retried, even for an error report that a client sent.
@@ -509,7 +504,7 @@ class Pipeline:
             self._step(
                 output,
                 Step.LOG_FULL if is_info_full else step,
-                f"publish_{outcome.name.lower()}",
+                _RETRY_REASONS[outcome],
             )
         except Exception as error:
             self._handle_internal_error(delivery, error)
@@ -580,7 +575,7 @@ class Pipeline:
         """
         shared = self._shared
         shared.observer.settled(delivery, shared.clock() - delivery.received_at)
-        self.inputs.move(delivery, _SETTLED)
+        self.inputs.move(delivery, DeliveryState.SETTLED)
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence:
             self.waiting.leave(delivery)

@@ -9,7 +9,7 @@ string, and a list of one item as that item. An empty list in free content is le
 """
 
 from collections.abc import Callable, Iterable
-from itertools import filterfalse
+from dataclasses import dataclass
 from typing import Any, Final
 
 from validators.dates import to_the_second
@@ -36,31 +36,19 @@ MAX_WRITTEN_BYTES: Final = 16 * 1024 * 1024
 
 Leaf = Callable[[Any], str]
 Content = Callable[[Any, list[str]], None]
-Entry = tuple[str, str, bool, Leaf | None, Content]
-"""How to write one element.
 
-The items are: start tag, end tag, whether it repeats, the writer of its text (None if it has
-children), and the writer of its children.
-"""
 
-_OBJECT_SOURCE: Final = """
-def content(value, out):
-    if type(value) is not dict:
-        raise Unwritable("type", "object", kind_of(value))
-    written = 0
-    try:{fields}
-        if written != len(value):
-            name = next(filterfalse(entries.__contains__, value))
-            raise Unwritable("open", "", kind_of(value[name]))
-    except Unwritable as error:
-        error.within(name)
-        raise
-"""
-_FIELD_SOURCE: Final = """
-        if {name!r} in value:
-            name = {name!r}
-            written += 1
-            {write}"""
+@dataclass(frozen=True, slots=True)
+class _Element:
+    """How to write one element: `leaf` writes its text, or else `inner` writes its children."""
+
+    name: str
+    """The JSON field."""
+    start: str
+    end: str
+    many: bool
+    leaf: Leaf | None
+    inner: Content
 
 
 class Unwritable(Exception):
@@ -96,39 +84,39 @@ class Writer:
 
     def __init__(self, slots: Iterable[Slot]) -> None:
         self._made: dict[int, Content] = {}
-        self._roots = {slot.name: self._entry(slot, None) for slot in slots}
+        self._roots = {slot.name: self._element(slot, None) for slot in slots}
 
     def write(self, root: str, value: Any, max_bytes: int) -> bytes:
         """Return the XML document for the root field `root`. Raises Unwritable."""
-        start, end, _, _, content = self._roots[root]
-        out = [DECLARATION, start]
-        content(value, out)
-        out.append(end)
+        element = self._roots[root]
+        out = [DECLARATION, element.start]
+        element.inner(value, out)
+        out.append(element.end)
         # Measure first: the items of a list share their tags, so a few pieces may join into
         # gigabytes.
         if sum(map(len, out)) > max_bytes or len(written := "".join(out).encode()) > max_bytes:
             raise TooLong(max_bytes)
         return written
 
-    def _entry(self, slot: Slot, around: str | None) -> Entry:
+    def _element(self, slot: Slot, around: str | None) -> _Element:
         if is_name(slot.element) is None:
-            return ("", "", slot.many, None, _no_name)
+            return _Element(slot.name, "", "", slot.many, None, _no_name)
         tags = build_tags(slot, around)
         if slot.inner is None:
-            return (*tags, slot.many, _leaf(slot), _no_name)
-        return (*tags, slot.many, None, self._content(slot.inner))
+            return _Element(slot.name, *tags, slot.many, _leaf(slot), _no_name)
+        return _Element(slot.name, *tags, slot.many, None, self._content(slot.inner))
 
     def _content(self, xml_class: Class) -> Content:
         if xml_class.open:
             return lambda value, out: _free(value, out, may_be_empty=bool(xml_class.lists))
         if id(xml_class) not in self._made:
-            entries: dict[str, Entry] = {}
-            content = _wrapped(entries) if xml_class.wrapped is not None else _object(entries)
+            elements: list[_Element] = []
+            content = _wrapped(elements) if xml_class.wrapped is not None else _object(elements)
             self._made[id(xml_class)] = (
                 _alone(xml_class.unheaded, content) if xml_class.unheaded else content
             )
-            for slot in xml_class.order:
-                entries[slot.name] = self._entry(slot, xml_class.namespace)
+            # Filled last, because a class may contain itself.
+            elements += (self._element(slot, xml_class.namespace) for slot in xml_class.order)
         return self._made[id(xml_class)]
 
 
@@ -141,47 +129,38 @@ def build_tags(slot: Slot, around: str | None) -> tuple[str, str]:
     return f"<{slot.element}{namespace}{link}>", f"</{slot.element}>"
 
 
-def _object(entries: dict[str, Entry]) -> Content:
-    """Return the writer of a class. Its code is generated at first use, as most are never used.
+def _object(elements: list[_Element]) -> Content:
+    """Return the writer of a class, whose `elements` are in the order that XML requires."""
 
-    A loop over the entries costs a third more. Names and tags enter the source only through `repr`.
-    """
-    names: dict[str, Any] = {
-        "Unwritable": Unwritable,
-        "entries": entries,
-        "filterfalse": filterfalse,
-        "kind_of": kind_of,
-        "write_list": _list,
-    }
+    def content(value: Any, out: list[str]) -> None:
+        if type(value) is not dict:
+            raise Unwritable("type", "object", kind_of(value))
+        unwritten = len(value)
+        try:
+            for element in elements:
+                name = element.name
+                if name not in value:
+                    continue
+                unwritten -= 1
+                if element.many:
+                    _list(value[name], element, out)
+                elif element.leaf is not None:
+                    out.append(f"{element.start}{element.leaf(value[name])}{element.end}")
+                else:
+                    out.append(element.start)
+                    element.inner(value[name], out)
+                    out.append(element.end)
+                if not unwritten:
+                    return
+            known = {element.name for element in elements}
+            for name in value:
+                if name not in known:
+                    raise Unwritable("open", "", kind_of(value[name]))
+        except Unwritable as error:
+            error.within(name)
+            raise
 
-    def generate() -> Content:
-        fields = "".join(
-            _generate_field(number, name, entries[name], names)
-            for number, name in enumerate(entries)
-        )
-        exec(_OBJECT_SOURCE.format(fields=fields), names)  # noqa: S102
-        # Other writers hold this function already, so it gets the new code in place.
-        first.__code__ = names["content"].__code__
-        return first
-
-    names["generate"] = generate
-    first: Content = eval("lambda value, out: generate()(value, out)", names)  # noqa: S307
-    return first
-
-
-def _generate_field(number: int, name: str, entry: Entry, names: dict[str, Any]) -> str:
-    """Return the source that writes one field, and add the functions that it calls to `names`."""
-    start, end, many, leaf, inner = entry
-    names[f"leaf_{number}"] = leaf
-    names[f"inner_{number}"] = inner
-    item = f"value[{name!r}]"
-    if many:
-        write = f"write_list({item}, {start!r}, {end!r}, leaf_{number}, inner_{number}, out)"
-    elif leaf is not None:
-        write = f"out.append({start!r} + leaf_{number}({item}) + {end!r})"
-    else:
-        write = f"out.append({start!r}); inner_{number}({item}, out); out.append({end!r})"
-    return _FIELD_SOURCE.format(name=name, write=write)
+    return content
 
 
 def _alone(unheaded: frozenset[str], content: Content) -> Content:
@@ -198,29 +177,23 @@ def _alone(unheaded: frozenset[str], content: Content) -> Content:
     return checked
 
 
-def _wrapped(entries: dict[str, Entry]) -> Content:
-    def content(value: Any, out: list[str]) -> None:
-        start, end, _, leaf, inner = next(iter(entries.values()))
-        _list(value, start, end, leaf, inner, out)
-
-    return content
+def _wrapped(elements: list[_Element]) -> Content:
+    return lambda value, out: _list(value, elements[0], out)
 
 
-def _list(
-    items: Any, start: str, end: str, leaf: Leaf | None, inner: Content, out: list[str]
-) -> None:
+def _list(items: Any, element: _Element, out: list[str]) -> None:
     if type(items) is not list:
         raise Unwritable("type", "array", kind_of(items))
     if not items:
         raise Unwritable("xml_list", "", "array")
     for index, item in enumerate(items):
         try:
-            if leaf is not None:
-                out.append(start + leaf(item) + end)
+            out.append(element.start)
+            if element.leaf is not None:
+                out.append(element.leaf(item))
             else:
-                out.append(start)
-                inner(item, out)
-                out.append(end)
+                element.inner(item, out)
+            out.append(element.end)
         except Unwritable as error:
             error.within(index)
             raise
@@ -254,8 +227,7 @@ def _text(value: Any) -> str:
 def _number(value: Any) -> str:
     if type(value) is not float and type(value) is not int:
         raise Unwritable("type", "number", kind_of(value))
-    text = repr(value)
-    return decimal(value) if "e" in text else text
+    return decimal(value)
 
 
 def _integer(value: Any) -> str:
@@ -286,8 +258,6 @@ def _token(value: Any) -> str:
 
 
 def _language(value: Any) -> str:
-    if value == "fr-FR":
-        return "fr-FR"  # as nearly all have it
     found = language(_text(value))
     if found is None:
         raise Unwritable("pattern", "fr-FR", "string")

@@ -62,10 +62,9 @@ ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excl
 _CASE: Final = "key, inbox_vhost, reader, recipient, use_case, stamp, is_exercise"
 """The columns from which `_real_cases` reads."""
 _ANSWERED: Final = f"""
-DELETE FROM waiting WHERE rowid IN (
-    SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND sender = ?4
-    UNION ALL SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND client = ?4
-)
+DELETE FROM waiting
+WHERE (key = ?1 AND recipient = ?2 AND sender = ?4) OR (key = ?1 AND recipient = ?2 AND client = ?4)
+   OR (key = ?1 AND recipient = ?3 AND sender = ?4) OR (key = ?1 AND recipient = ?3 AND client = ?4)
 RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case, {_CASE}
 """  # noqa: S608
 _LEAVES: Final = """

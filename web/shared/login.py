@@ -25,7 +25,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from router.observe.audit import Audit, AuditError, Outcome
+from router.observe.audit import Audit, AuditError, AuditOutcome
 from router.observe.logs import complain_on_stderr
 from router.observe.person import UNKNOWN, NameOrigin, Person
 from router.settings.config import Config
@@ -168,7 +168,7 @@ async def enter(request: Request) -> Response:
             401, "Cette invitation n'est plus valable.", "This invitation is no longer valid."
         )
     Audit.of(hub.parties.config, guest.person).note(
-        "ihm enter", Outcome.SUCCESS, guest=guest.name, clients=guest.clients
+        "ihm enter", AuditOutcome.SUCCESS, guest=guest.name, clients=guest.clients
     )
     entered = answer({"clients": guest.clients})
     set_cookie(request, entered, COOKIE, cookie, int(guest.ends_at - time.time()))
@@ -182,7 +182,7 @@ async def leave(request: Request) -> Response:
     if (guest := hub.access.guest(cookie)) is not None:
         hub.access.leave(cookie)
         with suppress(AuditError):
-            Audit.of(hub.parties.config, guest.person).note("ihm leave", Outcome.SUCCESS)
+            Audit.of(hub.parties.config, guest.person).note("ihm leave", AuditOutcome.SUCCESS)
     left = answer({})
     left.delete_cookie(COOKIE)
     return left
@@ -344,7 +344,7 @@ class LoginRoutes:
     def _audit_refusal(self, person: Person, refusal: LoginRefusal, **facts: str) -> None:
         with suppress(AuditError):  # refused either way
             Audit.of(self._config, person).note(
-                "ihm login refused", Outcome.FAILURE, reason=refusal.name.lower(), **facts
+                "ihm login refused", AuditOutcome.FAILURE, reason=refusal.name.lower(), **facts
             )
 
     async def _ask[T](self, question: Callable[[], T]) -> T:

@@ -116,11 +116,6 @@ class Admission(Enum):
     """The sender has used its quota in the inbox."""
 
 
-# A global is faster to read than an Enum member.
-_PASS: Final = Admission.PASS
-_POSITION: Final = Traffic.POSITION
-
-
 class Use(NamedTuple):
     """A sender and a queue that it writes to. `party` is "" unless `client` is a partner hub."""
 
@@ -228,14 +223,14 @@ class InboxAccount:
             return Admission.REFUSE
         batch.messages += 1
         batch.size_bytes += size_bytes
-        if traffic is not _POSITION:
+        if traffic is not Traffic.POSITION:
             batch.normal_messages += 1
             batch.normal_bytes += size_bytes
-        return _PASS
+        return Admission.PASS
 
     def confirmed(self, party: str, traffic: Traffic, size_bytes: int) -> None:
         """Count a message that the inbox has stored."""
-        backlog = self._positions if traffic is _POSITION else self._normal
+        backlog = self._positions if traffic is Traffic.POSITION else self._normal
         backlog.add((party, traffic), size_bytes)
 
     def flooders(self, now: float, *, is_test_inbox: bool) -> set[str]:

@@ -30,6 +30,8 @@ that a conversion has lengthened.
 """
 
 _REACH_BYTES: Final = CONTENT_ID_MAX_CHARACTERS + 1
+_QUOTE: Final = ord('"')
+_BACKSLASH: Final = ord("\\")
 _ID_ENDINGS: Final = ("Id", "ID", "Ids")
 _PARTIES: Final = ("sender", "recipient")
 """The header fields whose `name` and `URI` count as ids. Other URIs may hold an attachment."""
@@ -68,13 +70,16 @@ def _may_have_long_string(text: bytes) -> bool:
     This cheap test saves most messages a second parse. It leaps from an unescaped quote to the
     last one within the limit's reach. A string above the limit cannot be leapt over.
     """
-    if b"\\" in text:
-        text = text.replace(b'\\"', b"__")
     start = 0
-    while start + _REACH_BYTES < len(text):
-        start = text.rfind(b'"', start, start + _REACH_BYTES) + 1
-        if not start:
+    last_start = len(text) - _REACH_BYTES
+    while start < last_start:
+        quote = text.rfind(_QUOTE, start, start + _REACH_BYTES)
+        if quote < 0:
             return True
+        if text[quote - 1] == _BACKSLASH:
+            text = text.replace(b'\\"', b"__")  # then leap again, without any escaped quote
+        else:
+            start = quote + 1
     return False
 
 

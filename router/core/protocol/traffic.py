@@ -34,11 +34,9 @@ POSITION_PRIORITY: Final = 0
 All other messages have no priority, which the broker counts as 4.
 """
 
-# A global is faster to read than an Enum member.
-_CASE: Final = Traffic.CASE
-_ANSWER: Final = Traffic.ANSWER
-
 
 def traffic_of(kind: str, use_case: str) -> Traffic:
     """Return the kind of traffic of a message with this `distributionKind` and this use case."""
-    return _ANSWER if kind in ABOUT_ANOTHER else TRAFFIC_OF_USE_CASE.get(use_case, _CASE)
+    return (
+        Traffic.ANSWER if kind in ABOUT_ANOTHER else TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
+    )

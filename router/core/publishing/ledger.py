@@ -14,11 +14,8 @@ from router.core.publishing.outputs import Output
 from router.core.routing.delivery import Delivery, DeliveryState
 from router.errors import FrameError
 
-_PENDING = DeliveryState.PENDING
-_HELD = DeliveryState.HELD
-_UNSETTLED = DeliveryState.UNSETTLED
-_SETTLED = DeliveryState.SETTLED
-_BROKER = DeliveryState.BROKER
+_ENDS: Final = (DeliveryState.SETTLED, DeliveryState.BROKER)
+"""The states in which a delivery no longer counts for the worker's memory."""
 
 
 class Sizes:
@@ -31,17 +28,17 @@ class Sizes:
     @property
     def pending_bytes(self) -> int:
         """The size of the inputs that wait for a decision or are held for another attempt."""
-        return self.by_state[_PENDING] + self.by_state[_HELD]
+        return self.by_state[DeliveryState.PENDING] + self.by_state[DeliveryState.HELD]
 
     @property
     def held_bytes(self) -> int:
         """The size of the held inputs alone. It is included in `pending_bytes`."""
-        return self.by_state[_HELD]
+        return self.by_state[DeliveryState.HELD]
 
     @property
     def unsettled_bytes(self) -> int:
         """The size of the inputs that wait for confirms, plus any new bodies in their outputs."""
-        return self.by_state[_UNSETTLED]
+        return self.by_state[DeliveryState.UNSETTLED]
 
 
 class Inputs:
@@ -70,24 +67,23 @@ class Inputs:
         """
         by_state = self.sizes.by_state
         before = delivery.state
-        by_state[before] -= delivery.counted_bytes
-        if state is _SETTLED or state is _BROKER:
+        if delivery.counted_bytes:
+            by_state[before] -= delivery.counted_bytes
+        if state in _ENDS:
             delivery.counted_bytes = 0
         else:
-            if more_bytes:
-                delivery.counted_bytes += more_bytes
-            else:
-                delivery.counted_bytes = len(delivery.body)
-            by_state[state] += delivery.counted_bytes
-        if state is _HELD or before is _HELD:
-            self.held += (state is _HELD) - (before is _HELD)
+            counted = delivery.counted_bytes + more_bytes if more_bytes else len(delivery.body)
+            delivery.counted_bytes = counted
+            by_state[state] += counted
+        if DeliveryState.HELD in (before, state):
+            self.held += (state is DeliveryState.HELD) - (before is DeliveryState.HELD)
         delivery.state = state
 
     def arrive(self, delivery: Delivery) -> None:
         """Add the channel's next delivery."""
         delivery.ledger = self
         self.pending.append(delivery)
-        self.move(delivery, _PENDING)
+        self.move(delivery, DeliveryState.PENDING)
 
     def take(self) -> Delivery:
         """Remove and return the oldest pending delivery, so that the caller can process it."""
@@ -97,7 +93,7 @@ class Inputs:
 
     def unsettled(self) -> list[Delivery]:
         """Return the deliveries that are waiting for the broker to confirm their outputs."""
-        return [delivery for delivery in self._taken if delivery.state is _UNSETTLED]
+        return [delivery for delivery in self._taken if delivery.state is DeliveryState.UNSETTLED]
 
     def leave_to_broker(self, *states: DeliveryState) -> None:
         """Stop processing the pending deliveries and all deliveries in the given states.
@@ -105,9 +101,9 @@ class Inputs:
         They are never acknowledged, so the broker redelivers them when the channel closes.
         """
         for delivery in (*self.pending, *(each for each in self._taken if each.state in states)):
-            self.move(delivery, _BROKER)
+            self.move(delivery, DeliveryState.BROKER)
         self.pending.clear()
-        self._left = sum(delivery.state is _BROKER for delivery in self._taken)
+        self._left = sum(delivery.state is DeliveryState.BROKER for delivery in self._taken)
 
     def take_acks(self) -> list[tuple[int, bool]]:
         """Remove the settled inputs, and return the acks to send as `(tag, multiple)`.
@@ -119,10 +115,16 @@ class Inputs:
         taken = self._taken
         tag = 0
         if self.held or self._left:
-            tags = [(delivery.tag, False) for delivery in taken if delivery.state is _SETTLED]
-            self._taken = deque(delivery for delivery in taken if delivery.state is not _SETTLED)
+            tags = [
+                (delivery.tag, False)
+                for delivery in taken
+                if delivery.state is DeliveryState.SETTLED
+            ]
+            self._taken = deque(
+                delivery for delivery in taken if delivery.state is not DeliveryState.SETTLED
+            )
             return tags
-        while taken and taken[0].state is _SETTLED:
+        while taken and taken[0].state is DeliveryState.SETTLED:
             tag = taken.popleft().tag
         return [(tag, True)] if tag else []
 

@@ -39,7 +39,6 @@ NOTICE_MAX_SECONDS: Final = 600.0
 
 The broker would close a channel that left a delivery unacknowledged for half an hour.
 """
-_DISPATCH: Final = Role.DISPATCH  # a global is faster to read than an Enum member
 
 
 class _Sequence:
@@ -92,7 +91,7 @@ class HeldMessages:
 
         If not, the delivery has been queued behind the earlier messages of its client.
         """
-        if not (directory.strict_ids or self.sequences) or delivery.role is not _DISPATCH:
+        if not (directory.strict_ids or self.sequences) or delivery.role is not Role.DISPATCH:
             return True
         name = delivery.publisher
         # A client has one sequence, whichever key it used. The sequence of a client that was

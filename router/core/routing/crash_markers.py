@@ -19,6 +19,8 @@ SLOTS: Final = 16_384
 MARKS_BYTES: Final = 8 * (SLOTS + 1)
 """The size of the shared memory: 8 bytes for each slot, and 8 for the flag `has_seen_a_kill`."""
 _CRASHES_MASK: Final = 0b11
+_CHECKSUM_DIGITS: Final = 15
+"""The hexadecimal digits of a body's hash that fit into a slot beside the count of crashes."""
 
 
 def seed_of(vhost: str, queue: str) -> int:
@@ -35,8 +37,8 @@ class CrashMarkers:
     `memory` is the shared table: `MARKS_BYTES` long and initially zero. Without `memory`, the table
     is private to this object.
 
-    A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race
-    between workers can lose a marker, which costs one more crash.
+    A slot holds a body's checksum and its count of crashes. There is no lock: a race between
+    workers can lose a marker, which costs one more crash.
 
     A message whose slot is taken uses the next free one (linear probing). If an earlier slot later
     becomes free, the message moves there and leaves its old marker behind. Its count then starts
@@ -56,16 +58,16 @@ class CrashMarkers:
         """Set `has_seen_a_kill` for all workers of the router."""
         self._slots[SLOTS] = 1
 
-    def mark(self, seed: int, body: bytes) -> int:
+    def mark(self, seed: int, body_sha256: str) -> int:
         """Set the crash marker for a message, and return how many workers have died on it before.
 
         The result is at most `POISON_CRASHES`; at that count the marker stays for good.
         """
         if self._marked is not None:
             self.survived()  # a nested decision replaces the marker of the outer one
-        checksum = crc32(body, seed)
+        checksum = int(body_sha256[:_CHECKSUM_DIGITS], 16) ^ seed
         slot = checksum % SLOTS
-        key = checksum << 32 | len(body) << 2
+        key = checksum << 2
         stored = self._slots[slot] or key
         # The XOR leaves only the count of crashes, unless the slot belongs to another message.
         crashes = stored ^ key

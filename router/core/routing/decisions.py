@@ -131,27 +131,26 @@ def read_facts(
     message_id = first_id(content, MESSAGE_ID)
     if message_id == identifier:
         message_id = ""
-    if not look_like_ids(identifier):
+    elif not look_like_ids(identifier):  # what `first_id` has found does look like one
         identifier = redact(identifier)
     # Ids in the directory may have unusual characters and are never redacted.
     known = rules.directory.routes.clients
-    # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
     return Facts(
-        identifier,
-        sender if sender in known else redact(sender),
-        recipient if recipient in known else redact(recipient),
-        envelope.distributionKind,
-        use_case,
-        first.about,
-        message_id,
-        case_id_in(content, use_case),
-        reference,
-        first.refused,
-        first.step,
-        first.code,
-        envelope.sent_at,
-        tuple(answers[1:]) if answers else (),
-        envelope.distributionStatus == "Exercise",
+        distribution_id=identifier,
+        sender=sender if sender in known else redact(sender),
+        recipient=recipient if recipient in known else redact(recipient),
+        kind=envelope.distributionKind,
+        use_case=use_case,
+        references=first.about,
+        message_id=message_id,
+        case_id=case_id_in(content, use_case),
+        reference=reference,
+        ack_refused=first.refused,
+        ack_step=first.step,
+        status_code=first.code,
+        sent_at=envelope.sent_at,
+        more_references=tuple(answers[1:]) if answers else (),
+        is_exercise=envelope.distributionStatus == "Exercise",
     )
 
 
@@ -195,6 +194,8 @@ class Convert(Struct, frozen=True):
     client: Client
     client_id: str
     facts: Facts
+    leaves_health: bool
+    """Whether the message may come from the health services, and goes outside them."""
     is_bare_answer: bool = False
     """Whether the sharing policy lets this answer pass only without free text (see `answers`).
 

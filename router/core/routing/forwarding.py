@@ -6,8 +6,6 @@ that the sharing policy restricts, may have parts removed. XML that leaves the h
 written anew from its checked fields.
 """
 
-from typing import Final
-
 from msgspec import structs
 
 from router import names
@@ -29,8 +27,6 @@ from router.core.routing.checks import refused_size
 from router.core.routing.decisions import Convert, Decision, Discard, Facts, Forward, Retry, Rules
 from router.core.routing.refusals import not_converted, refuse_checked
 from validators import LEFT_OUT
-
-_XML: Final = Format.XML  # a global is faster to read than an Enum member
 
 
 def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Facts) -> Decision:
@@ -72,6 +68,7 @@ def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Fa
             client=client,
             client_id=client.id,
             facts=facts,
+            leaves_health=message.leaves_health,
             is_bare_answer=message.is_bare_answer,
         )
 
@@ -90,20 +87,19 @@ def route_message(message: CheckedMessage, form: Format, rules: Rules, facts: Fa
 
     content_type = CONTENT_TYPE[route.format]
     drops_properties = message.is_bare_answer or message.leaves_health
-    # The arguments are positional for speed (docs/reference/figures.md#cost-of-a-message).
     return Forward(
-        queue,
-        expiration_ms,
-        body,
-        content_type,
-        converted_to,
-        warnings,
-        client,
-        client.id,
-        facts,
-        lost,
-        filled,
-        drops_properties,
+        queue=queue,
+        expiration_ms=expiration_ms,
+        body=body,
+        content_type=content_type,
+        converted_to=converted_to,
+        warnings=warnings,
+        client=client,
+        client_id=client.id,
+        facts=facts,
+        lost=lost,
+        filled=filled,
+        drops_properties=drops_properties,
     )
 
 
@@ -130,12 +126,12 @@ def _write_for_reader(
 
     if not rewrite:
         body = message.delivery.body
-        if form is not _XML:
+        if form is not Format.XML:
             return body, None, (), ()
         if not message.leaves_health or leaves_whole(reading):
             return normalize_xml_prolog(body), None, (), ()
         written = write_xml_anew(body, rules.pack, rules.max_message_bytes)
-        return written, None if written == body else _XML, (), ()
+        return written, None if written == body else Format.XML, (), ()
 
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
     if lost or changed:

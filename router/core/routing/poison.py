@@ -81,7 +81,7 @@ class Suspects:
         Call `CrashMarkers.survived` after processing the message, to clear the marker.
         """
         markers = self._markers
-        delivery.crashes = markers.mark(self._seed, delivery.body)
+        delivery.crashes = markers.mark(self._seed, delivery.body_sha256)
         if delivery.delivery_count and not delivery.crashes and markers.has_seen_a_kill:
             # Without a marker, the count comes from crashes on other messages.
             delivery.delivery_count = 0

@@ -21,7 +21,7 @@ from router.conversions.vehicles import Fleet
 from router.core.message.answers import FREE_TEXTS
 from router.core.message.envelope import Unread, ValidMessage, read_json
 from router.core.message.formats import convert_format
-from router.core.message.perimeter import kept_inside, leaves_health, must_reduce
+from router.core.message.perimeter import kept_inside, must_reduce
 from router.core.protocol.error_codes import Code, cause_of_converted
 from router.core.protocol.field_names import mask_unknown_names
 from router.core.routing.checks import (
@@ -96,9 +96,7 @@ def convert_for_reader(
     use_cases: tuple[str, ...] = ()
     budget = SizeBudget(rules.max_message_bytes)
 
-    is_leaving = leaves_health(
-        convert.client, convert.reader, convert.reading.envelope, rules.directory.force
-    )
+    is_leaving = convert.leaves_health
     # A conversion to the fire service's models removes health-only parts by itself. A client of
     # another force may also read the health models: then these parts must be removed here.
     is_reduced_already = other.conversion.changes_perimeter and other.conversion.target.is_fire
@@ -147,8 +145,8 @@ def convert_for_reader(
     if converted.left_out:
         left_out = refuse_routed(convert, not_converted(converted.left_out, convert.client, rules))
     return Relay(
-        vhost=other.name,
-        queue=convert.queue,
+        other.name,
+        convert.queue,
         expiration_ms=convert.expiration_ms,
         bodies=tuple(bodies),
         format=wanted,

@@ -2,7 +2,7 @@ import re
 
 import pytest
 
-from validators.dates import STRICT, STRICT_WITHOUT_FRACTION, is_date_time, parse_date_time
+from validators.dates import MODEL_FORMAT, STRICT, is_date_time, parse_date_time
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,7 @@ def test_an_invalid_date_time_is_rejected_without_echoing_its_value(text: str) -
     assert "2024" not in str(refused.value)
 
 
-@pytest.mark.parametrize("strict", [STRICT, STRICT_WITHOUT_FRACTION])
+@pytest.mark.parametrize("strict", [STRICT, rf"\A{MODEL_FORMAT}\Z"])
 def test_the_fast_date_regexes_match_exactly_the_valid_date_times_except_29_february(
     strict: str,
 ) -> None:

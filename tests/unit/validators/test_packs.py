@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.support import seeds
-from tests.unit.validators.support import PACK_FOLDER, content_bytes, own_message, pack
+from tests.unit.validators.support import PACK_FOLDER, content_bytes, own_message, pack, valid
 from validators import PackError, load_pack
 
 FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
@@ -195,7 +195,7 @@ def test_a_loaded_model_pack_works_after_its_files_are_deleted(copied: Path) -> 
     loaded = load_pack(copied)
     shutil.rmtree(copied)
     loaded.compile()
-    assert loaded.check(content_bytes(own_message())) == ("RC-EDA",)
+    assert valid(content_bytes(own_message()), loaded).models == ("RC-EDA",)
 
 
 def test_a_model_pack_whose_envelope_has_no_path_to_the_message_is_rejected(

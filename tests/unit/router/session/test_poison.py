@@ -1,5 +1,7 @@
 """Tests that messages that crashed workers are parked, and that suspects are handled singly."""
 
+from hashlib import sha256
+
 import pytest
 
 from router import names
@@ -14,7 +16,9 @@ def after_crashes(crashes: int, payload: bytes) -> Stage:
     """Return a worker whose predecessors died while they decided on `payload`."""
     stage, memory = Stage(), memoryview(bytearray(MARKS_BYTES))
     for _ in range(crashes):
-        CrashMarkers(memory).mark(seed_of(stage.shared.rules.vhost, QUEUE), payload)
+        CrashMarkers(memory).mark(
+            seed_of(stage.shared.rules.vhost, QUEUE), sha256(payload).hexdigest()
+        )
     stage.shared.marks = CrashMarkers(memory)
     stage.pipeline()
     return stage

@@ -34,6 +34,7 @@ from tests.unit.router.session.two_vhosts import (
     rules_between,
     vehicle,
 )
+from tests.unit.validators.support import own_bodies
 
 KINDS = (OutputKind.RELAY, OutputKind.RECORD)
 
@@ -326,6 +327,24 @@ def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_reci
         stage.confirm_all()
     assert ids(stage.relayed[3:]) == ["full*", "status*", "update*"], "overtaken, so marked"
     assert settled(stage)
+
+
+def test_an_emsi_waits_behind_the_vehicles_of_the_case_that_is_its_main_event(stage: Stage) -> None:
+    def emsi(name: str, main_event: str) -> bytes:
+        content = own_bodies()["emsi"]
+        content["EVENT"]["MAIN_EVENT_ID"] = main_event
+        return whole({"emsi": content}, SAMU.id, FIRE.id, f"{SAMU.id}_{name}")
+
+    sent(stage, listed("full", vehicle("a", "DEPART")), Outcome.NACKED)
+    for body in (emsi("same", CASE), emsi("other", f"{CASE}2")):
+        sent(stage, body)
+    assert ids(stage.relayed) == ["full", "other"]
+    stage.now += AGAIN_SECONDS
+    stage.try_held()
+    for _ in range(2):
+        stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
+        stage.confirm_all()
+    assert ids(stage.relayed[2:]) == ["full*", "same*"] and settled(stage)
 
 
 def test_vehicle_messages_held_for_a_minute_are_parked_in_order_with_the_original_reason(

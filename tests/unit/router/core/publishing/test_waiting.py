@@ -42,6 +42,7 @@ def to_fire_service(use_case: str, case_id: str) -> Convert:
         client=SAMU,
         client_id=SAMU.id,
         facts=facts,
+        leaves_health=True,
     )
 
 

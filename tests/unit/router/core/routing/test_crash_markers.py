@@ -1,7 +1,7 @@
 """Tests that a crash marker remains only if a worker dies between `mark` and `survived`."""
 
+from hashlib import sha256
 from itertools import count, islice
-from zlib import crc32
 
 import pytest
 
@@ -16,20 +16,24 @@ def memory() -> memoryview:
 
 
 def crash(memory: memoryview, body: bytes, seed: int = SEED) -> int:
-    return CrashMarkers(memory).mark(seed, body)
+    return CrashMarkers(memory).mark(seed, sha256(body).hexdigest())
 
 
 def survive(memory: memoryview, body: bytes) -> int:
     marks = CrashMarkers(memory)
-    crashes = marks.mark(SEED, body)
+    crashes = marks.mark(SEED, sha256(body).hexdigest())
     marks.survived()
     return crashes
+
+
+def slot_of(body: bytes) -> int:
+    return (int(sha256(body).hexdigest()[:15], 16) ^ SEED) % SLOTS
 
 
 def bodies_in_slot(slot: int, amount: int) -> list[bytes]:
     """Return different bodies whose checksums all select this slot."""
     candidates = (b"%07d" % number for number in count())
-    colliding = (body for body in candidates if crc32(body, SEED) % SLOTS == slot)
+    colliding = (body for body in candidates if slot_of(body) == slot)
     return list(islice(colliding, amount))
 
 
@@ -49,7 +53,7 @@ def test_processing_a_message_successfully_clears_its_crash_marker(memory: memor
 
 def test_nested_processing_of_messages_leaves_no_crash_marker(memory: memoryview) -> None:
     marks = CrashMarkers(memory)
-    assert [marks.mark(SEED, body) for body in (b"held", b"held", b"given up")] == [0, 0, 0]
+    assert [marks.mark(SEED, digit * 64) for digit in "112"] == [0, 0, 0]
     marks.survived()
     marks.survived()
     assert not any(memory)

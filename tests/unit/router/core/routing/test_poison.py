@@ -98,8 +98,8 @@ def test_after_a_worker_is_killed_a_high_delivery_count_alone_no_longer_makes_a_
 def test_after_a_worker_is_killed_a_high_delivery_count_with_a_crash_marker_means_poison() -> None:
     shared = memoryview(bytearray(MARKS_BYTES))
     crashed = CrashMarkers(shared)
-    crashed.mark(1, b"body")
-    crashed.note_kill()
     message = redelivered(POISON_COUNT)
+    crashed.mark(1, message.body_sha256)
+    crashed.note_kill()
     Suspects(CrashMarkers(shared), seed=1).mark(message)
     assert message.crashes == 1 and is_poison(message)

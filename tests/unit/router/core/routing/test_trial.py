@@ -92,7 +92,7 @@ def test_an_invalid_message_is_not_tried_but_one_to_nobody_is(following):
 
 
 class CrashingPack:
-    def check(self, content):
+    def validate_content(self, content):
         raise RecursionError
 
 
