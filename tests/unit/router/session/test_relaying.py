@@ -34,7 +34,6 @@ from tests.unit.router.session.two_vhosts import (
     rules_between,
     vehicle,
 )
-from tests.unit.validators.support import own_bodies
 
 KINDS = (OutputKind.RELAY, OutputKind.RECORD)
 
@@ -331,8 +330,10 @@ def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_reci
 
 def test_an_emsi_waits_behind_the_vehicles_of_the_case_that_is_its_main_event(stage: Stage) -> None:
     def emsi(name: str, main_event: str) -> bytes:
-        content = own_bodies()["emsi"]
-        content["EVENT"]["MAIN_EVENT_ID"] = main_event
+        content = {
+            "CONTEXT": {"ID": name, "MODE": "ACTUAL", "MSGTYPE": "UPDATE"},
+            "EVENT": {"ID": name, "MAIN_EVENT_ID": main_event},
+        }
         return whole({"emsi": content}, SAMU.id, FIRE.id, f"{SAMU.id}_{name}")
 
     sent(stage, listed("full", vehicle("a", "DEPART")), Outcome.NACKED)
