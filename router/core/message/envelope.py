@@ -241,8 +241,7 @@ def scan_answered(body: bytes) -> list[str]:
     The distributionKind is ignored, because a wrong kind may be the reason that the body is
     refused.
     """
-    # The search for one byte costs far less than the pattern's, and most JSON lacks this byte.
-    in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX if b"<" in body else 0)
+    in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX)
     identifiers = [match[1].decode("utf-8", "replace") for match in in_xml if match[1].strip()]
     for match in islice(_ANSWERED_IN_JSON.finditer(body), _SCANNED_REFERENCES_MAX):
         with suppress(orjson.JSONDecodeError):
