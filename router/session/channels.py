@@ -12,7 +12,7 @@ from pamqp.common import FieldTable
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from router.errors import BrokerError
 from router.names import KEPT_MAX_MS, PROBE, STAMP_ARGUMENT
 from router.session.flow import Flow
@@ -99,7 +99,7 @@ class Channels:
         pipeline.publish_on(channel)
         self._flow.by_publish[channel.number] = pipeline
         channel.closing.add_done_callback(
-            lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED)
+            lambda _: self._lost(pipeline, channel, BrokerFailure.CHANNEL_CLOSED)
         )
 
     async def open_or_restart(self, pipeline: Pipeline) -> None:
@@ -113,7 +113,7 @@ class Channels:
             if pipeline.source.client_id is None:
                 raise
             if not pipeline.restarting and not self._flow.shared.stopping:
-                self.restart(pipeline, Failure.CHANNEL_CLOSED)
+                self.restart(pipeline, BrokerFailure.CHANNEL_CLOSED)
 
     async def count_workers(self) -> int | None:
         """Return the latest count of the workers connected to the vhost, or None if it is unknown.
@@ -164,10 +164,10 @@ class Channels:
         pipeline.consume_on(channel)
         self._flow.by_consume[channel.number] = pipeline
         channel.closing.add_done_callback(
-            lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED)
+            lambda _: self._lost(pipeline, channel, BrokerFailure.CHANNEL_CLOSED)
         )
         channel.on_consumer_cancel_callbacks.add(
-            lambda _: self._lost(pipeline, channel, Failure.CONSUMER_CANCELLED)
+            lambda _: self._lost(pipeline, channel, BrokerFailure.CONSUMER_CANCELLED)
         )
         queue = pipeline.source.queue
         # No `x-priority`: for a consumer that has it, the broker stops the queue until the active
@@ -195,7 +195,7 @@ class Channels:
         except BrokerError:
             if not self._is_undeliverable(channel):
                 raise
-            self._lost(pipeline, channel, Failure.UNDELIVERABLE)
+            self._lost(pipeline, channel, BrokerFailure.UNDELIVERABLE)
 
     async def _open_consuming(self) -> AbstractChannel:
         if self._new_link is None:
@@ -225,7 +225,7 @@ class Channels:
         link = self._isolated.get(channel.number) if channel is not None else None
         return link is not None and link.inbound.undeliverable
 
-    def _lost(self, pipeline: Pipeline, channel: object, failure: Failure) -> None:
+    def _lost(self, pipeline: Pipeline, channel: object, failure: BrokerFailure) -> None:
         """Restart a pipeline whose channel ended, unless the channel was already replaced."""
         if (
             channel in (pipeline.consuming, pipeline.publishing)
@@ -234,10 +234,12 @@ class Channels:
         ):
             self.restart(
                 pipeline,
-                Failure.UNDELIVERABLE if self._is_undeliverable(pipeline.consuming) else failure,
+                BrokerFailure.UNDELIVERABLE
+                if self._is_undeliverable(pipeline.consuming)
+                else failure,
             )
 
-    def restart(self, pipeline: Pipeline, failure: Failure) -> None:
+    def restart(self, pipeline: Pipeline, failure: BrokerFailure) -> None:
         """Replace both channels of a failed pipeline. Its unsettled inputs are redelivered.
 
         The failure is counted, and the channels are replaced in the background. Nothing is done if
@@ -247,9 +249,9 @@ class Channels:
             pipeline.restarting = True
             self._scope.spawn(self._restart(pipeline, failure))
 
-    async def _restart(self, pipeline: Pipeline, failure: Failure) -> None:
+    async def _restart(self, pipeline: Pipeline, failure: BrokerFailure) -> None:
         pause_seconds = RESTART_SECONDS
-        if failure is Failure.UNDELIVERABLE:
+        if failure is BrokerFailure.UNDELIVERABLE:
             # With a prefetch of 1, only the unreadable message's delivery count rises.
             pipeline.prefetch = 1
             pause_seconds = UNDELIVERABLE_RESTART_SECONDS
@@ -289,7 +291,7 @@ class Channels:
         try:
             await self._subscribe(pipeline)
         except BrokerError:
-            self._lost(pipeline, pipeline.consuming, Failure.CHANNEL_CLOSED)
+            self._lost(pipeline, pipeline.consuming, BrokerFailure.CHANNEL_CLOSED)
 
     async def leave(self, pipeline: Pipeline) -> None:
         """Drain and close both channels, and remove the pipeline."""

@@ -18,7 +18,7 @@ from yarl import URL
 from router.amqp.reader import Event
 from router.broker.connection import Link, ignore
 from router.broker.half_open_probe import ProbeLink
-from router.core.publishing.outcomes import Failure, Outcome
+from router.core.publishing.outcomes import BrokerFailure, Outcome
 from router.core.publishing.outputs import Output
 from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
@@ -102,7 +102,7 @@ class Connections:
             role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]
         ) -> Link:
             def on_lost(why: str) -> None:
-                scope.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}")
+                scope.broke(BrokerFailure.CONNECTION_LOST, f"{role} connection: {why}")
 
             return Link(url(role), settings.max_body_bytes, on_events, on_writable, on_lost, tls())
 
@@ -327,7 +327,7 @@ class Connections:
             for link in (*self._consuming_links(), self._publishing):
                 if link.heartbeat_missed(at):
                     self.scope.broke(
-                        Failure.HEARTBEAT_MISSED,
+                        BrokerFailure.HEARTBEAT_MISSED,
                         "a connection brought not a byte for two heartbeats",
                     )
             if not self.scope.blocked:

@@ -13,7 +13,7 @@ from router.amqp import writer
 from router.broker.connection import Link
 from router.core.limits.quota import InboxAccount
 from router.core.publishing.ledger import Inputs
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from router.core.publishing.outputs import Output
 
 
@@ -62,7 +62,7 @@ class Rest(Struct, frozen=True):
 class Broken(Struct, frozen=True):
     """A request to count a failure and abort both connections."""
 
-    failure: Failure
+    failure: BrokerFailure
     why: str
 
 

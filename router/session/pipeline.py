@@ -26,7 +26,7 @@ from router.core.protocol.traffic import HARMLESS_USE_CASES, Traffic, traffic_of
 from router.core.publishing import outputs
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
-from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outcomes import TABLE, BrokerFailure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
 from router.core.publishing.waiting import HeldMessages
 from router.core.routing import parking
@@ -548,11 +548,11 @@ class Pipeline:
             case Step.OPEN_BREAKER:
                 shared.breaker.open.add(output.queue)
                 shared.outbox.requests.append(
-                    Broken(Failure.SILENT, "a confirm did not come: inbox suspect")
+                    Broken(BrokerFailure.SILENT, "a confirm did not come: inbox suspect")
                 )
             case _:
                 shared.outbox.requests.append(
-                    Broken(Failure.NOT_STORED, "a queue of the hub's own does not store")
+                    Broken(BrokerFailure.NOT_STORED, "a queue of the hub's own does not store")
                 )
 
     # ---- the ends of a delivery ------------------------------------------------------------------

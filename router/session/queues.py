@@ -12,7 +12,7 @@ from typing import Final
 from router.broker.statistics import Statistics
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
 from router.core.publishing.duplicates import DuplicateWindow
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from router.core.publishing.waiting import HELD_MAX_SECONDS
 from router.core.routing.decisions import Rules
 from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
@@ -162,7 +162,7 @@ class Queues:
             )
             for queue in waited & waiting:
                 if self._is_starved(flow, queue):
-                    channels.restart(flow.pipelines[queue], Failure.DELIVERIES_STOPPED)
+                    channels.restart(flow.pipelines[queue], BrokerFailure.DELIVERIES_STOPPED)
             waited = waiting
 
     def _is_starved(self, flow: Flow, queue: str) -> bool:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any, NoReturn
 
-from router.core.publishing.outcomes import SCOPES, Failure, Scope
+from router.core.publishing.outcomes import SCOPES, BrokerFailure, Scope
 from router.errors import BrokerError
 from router.tasks import TaskScope, until_one_ends
 
@@ -21,7 +21,7 @@ class ConnectionScope(TaskScope):
     """
 
     def __init__(
-        self, broken: dict[Failure, int], log_bug: Callable[[BaseException], None]
+        self, broken: dict[BrokerFailure, int], log_bug: Callable[[BaseException], None]
     ) -> None:
         super().__init__(self.fail)
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -36,7 +36,7 @@ class ConnectionScope(TaskScope):
         if not self.ended.done():
             self.ended.set_result(reason)
 
-    def broke(self, failure: Failure, reason: str = "") -> bool:
+    def broke(self, failure: BrokerFailure, reason: str = "") -> bool:
         """Count a failure, and end the scope if this kind of failure requires new connections.
 
         Return False, without counting, if the scope had already ended.
@@ -52,7 +52,7 @@ class ConnectionScope(TaskScope):
         """Record `connection.blocked` or `connection.unblocked`."""
         self.blocked = blocked
         if blocked:
-            self.broke(Failure.BLOCKED)
+            self.broke(BrokerFailure.BLOCKED)
         else:
             self._unblocked_at = time.monotonic()
 
@@ -79,7 +79,7 @@ class ConnectionScope(TaskScope):
             while True:
                 await asyncio.sleep(timeout_seconds)
                 if not self.blocked and time.monotonic() - self._unblocked_at >= timeout_seconds:
-                    self.broke(Failure.SILENT, silent)
+                    self.broke(BrokerFailure.SILENT, silent)
                     raise BrokerError(silent)
 
         return await until_one_ends(work, time_out())

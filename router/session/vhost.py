@@ -19,7 +19,7 @@ from router.broker.connection import PersistentLink
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
 from router.core.limits.quota import Quotas, Use
-from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome
+from router.core.publishing.outcomes import BrokerFailure, CircuitBreaker, Outcome
 from router.core.publishing.outputs import Output
 from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import Rules
@@ -98,7 +98,7 @@ class VhostSession:
         self._ready = False
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
-        self.broken = dict.fromkeys(Failure, 0)
+        self.broken = dict.fromkeys(BrokerFailure, 0)
         """The count of each kind of failure between the hub and the broker."""
 
     # ---- what the worker asks --------------------------------------------------------------------

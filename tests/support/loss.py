@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from bench.resource_usage import tree
 from deploy.local.hubex_process import HubexProcess
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from tests.support.hub import Hub
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
@@ -46,7 +46,7 @@ def kill9(pid: int) -> None:
     os.kill(pid, signal.SIGKILL)
 
 
-def broken(router: HubexProcess, failure: Failure) -> int:
+def broken(router: HubexProcess, failure: BrokerFailure) -> int:
     """How often this broke, over all workers, as written last."""
     series = [line.rpartition(b" ") for line in router.metrics().splitlines()]
     of_it = f'failure="{failure}"'.encode()

@@ -110,7 +110,7 @@ TABLE: Final = {
 """The next step for each kind of publish and each outcome."""
 
 
-class Failure(StrEnum):
+class BrokerFailure(StrEnum):
     """A kind of failure between the hub and the broker. The value is its label in the metrics."""
 
     BLOCKED = "blocked"
@@ -152,15 +152,15 @@ class Scope(Enum):
 
 
 SCOPES: Final = {
-    Failure.BLOCKED:            Scope.NOTHING,
-    Failure.CONSUMER_CANCELLED: Scope.PIPELINE,
-    Failure.CHANNEL_CLOSED:     Scope.PIPELINE,
-    Failure.UNDELIVERABLE:      Scope.PIPELINE,
-    Failure.DELIVERIES_STOPPED: Scope.PIPELINE,
-    Failure.CONNECTION_LOST:    Scope.SESSION,
-    Failure.HEARTBEAT_MISSED:   Scope.SESSION,
-    Failure.SILENT:             Scope.SESSION,
-    Failure.NOT_STORED:         Scope.SESSION,
+    BrokerFailure.BLOCKED:            Scope.NOTHING,
+    BrokerFailure.CONSUMER_CANCELLED: Scope.PIPELINE,
+    BrokerFailure.CHANNEL_CLOSED:     Scope.PIPELINE,
+    BrokerFailure.UNDELIVERABLE:      Scope.PIPELINE,
+    BrokerFailure.DELIVERIES_STOPPED: Scope.PIPELINE,
+    BrokerFailure.CONNECTION_LOST:    Scope.SESSION,
+    BrokerFailure.HEARTBEAT_MISSED:   Scope.SESSION,
+    BrokerFailure.SILENT:             Scope.SESSION,
+    BrokerFailure.NOT_STORED:         Scope.SESSION,
 }  # fmt: skip
 
 

@@ -16,7 +16,7 @@ from bench.chaos.router import RouterUnderTest
 from bench.generator.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from router.names import DEAD_SHARD
 from tests.support.bench_load import wait_more
 from tests.support.hub import Hub
@@ -71,7 +71,7 @@ def taken_back(hub: Hub) -> int:
     )
 
 
-def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
+def wait_broken(router: HubexProcess, failure: BrokerFailure, count: int = 1) -> None:
     assert wait_until(lambda: broken(router, failure) >= count, PATIENCE_SECONDS), failure
 
 
@@ -94,14 +94,18 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         load.wait_received(MESSAGES)
         # Nobody sends to it, so nothing is lost with it.
         api.delete("queues", vhost, DEAD_SHARD)
-        wait_broken(router, Failure.CONSUMER_CANCELLED, WORKERS)
+        wait_broken(router, BrokerFailure.CONSUMER_CANCELLED, WORKERS)
         # Until it is there again, subscribing to it closes a channel.
-        wait_broken(router, Failure.CHANNEL_CLOSED)
+        wait_broken(router, BrokerFailure.CHANNEL_CLOSED)
         wait_more(load, MESSAGES)
         assert router.gauge("hubex_possible_duplicates_total") == (0.0,), (
             "no other queue was touched"
         )
-        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        assert (
+            broken(router, BrokerFailure.CONNECTION_LOST)
+            == broken(router, BrokerFailure.SILENT)
+            == 0
+        )
         # RabbitMQ 4.2 closes the whole connection of a worker that subscribes while the queue is
         # being made.
         hub.bench.apply()
@@ -132,7 +136,7 @@ def test_a_worker_cut_off_for_longer_than_the_consumer_timeout_is_not_cancelled_
             time.sleep(7)
         wait_more(load, MESSAGES)
         verdict = load.finish(hub.idle)
-        assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
+        assert broken(under_test.running, BrokerFailure.CONSUMER_CANCELLED) == 0
     assert verdict.ok, verdict.faults
     assert verdict.delivered == verdict.confirmed
 
@@ -153,13 +157,17 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
         router.wait_ready()
         load.start()
         load.wait_received(MESSAGES)
-        failure = Failure.CHANNEL_CLOSED
+        failure = BrokerFailure.CHANNEL_CLOSED
         failed, before = broken(router, failure), taken_back(hub)
         with cut(under_test):
             assert wait_until(lambda: taken_back(hub) > before, PATIENCE_SECONDS)
         wait_broken(router, failure, failed + 1)
         wait_more(load, MESSAGES)
-        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        assert (
+            broken(router, BrokerFailure.CONNECTION_LOST)
+            == broken(router, BrokerFailure.SILENT)
+            == 0
+        )
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
@@ -181,7 +189,7 @@ def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(
         load.start()
         load.wait_received(MESSAGES)
         with cut(under_test):
-            wait_broken(router, Failure.HEARTBEAT_MISSED, WORKERS)
+            wait_broken(router, BrokerFailure.HEARTBEAT_MISSED, WORKERS)
             assert not router.ready()
         router.wait_ready(PATIENCE_SECONDS)
         wait_more(load, MESSAGES)
@@ -225,9 +233,9 @@ def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering
         queue = hub.clients[0].dispatch_queue
         starve(hub.cluster, hub.vhost, queue)
         load.start()
-        wait_broken(router, Failure.DELIVERIES_STOPPED)
+        wait_broken(router, BrokerFailure.DELIVERIES_STOPPED)
         verdict = load.finish(hub.idle)
-        assert broken(router, Failure.DELIVERIES_STOPPED) == 1, (
+        assert broken(router, BrokerFailure.DELIVERIES_STOPPED) == 1, (
             "no other queue, and not its stand-by"
         )
         assert router.stop() == 0

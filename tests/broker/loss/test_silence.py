@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS
-from router.core.publishing.outcomes import Failure
+from router.core.publishing.outcomes import BrokerFailure
 from router.session.connections import PROBE_SECONDS
 from tests.support.bench_load import wait_more
 from tests.support.hub import Hub
@@ -36,7 +36,10 @@ def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
             # heartbeat.
             wait_until(
                 "a worker gives up its connection",
-                lambda: broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED),
+                lambda: (
+                    broken(router, BrokerFailure.SILENT)
+                    + broken(router, BrokerFailure.HEARTBEAT_MISSED)
+                ),
             )
             wait_readiness(hub, 503)
         finally:
@@ -79,8 +82,12 @@ def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates
             hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "3GiB")
         wait_readiness(hub, 200)
         wait_more(load, MESSAGES)
-        assert broken(router, Failure.BLOCKED) >= 1
-        assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
+        assert broken(router, BrokerFailure.BLOCKED) >= 1
+        assert (
+            broken(router, BrokerFailure.CONNECTION_LOST)
+            == broken(router, BrokerFailure.SILENT)
+            == 0
+        )
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults

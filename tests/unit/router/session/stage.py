@@ -18,7 +18,7 @@ from router.core.directory.clients import Client
 from router.core.limits.quota import Quotas, Use
 from router.core.protocol.traffic import POSITION_PRIORITY
 from router.core.publishing.duplicates import DuplicateWindow
-from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
+from router.core.publishing.outcomes import BrokerFailure, CircuitBreaker, Outcome, OutputKind
 from router.core.publishing.outputs import Output
 from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import Rules
@@ -191,7 +191,7 @@ class Stage:
         """Publishes in other vhosts."""
         self.behind: list[Pipeline] = []
         """Those that want to know what others told of vehicles."""
-        self.broken: list[Failure] = []
+        self.broken: list[BrokerFailure] = []
         self.blocks: list[bool] = []
         self.pauses: list[bool] = []
         self.failures: list[str] = []

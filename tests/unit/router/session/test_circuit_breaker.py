@@ -3,7 +3,7 @@
 import pytest
 
 from router.core.directory.clients import Client
-from router.core.publishing.outcomes import Failure, Outcome, OutputKind
+from router.core.publishing.outcomes import BrokerFailure, Outcome, OutputKind
 from router.core.routing.delivery import UndeliverableReason
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
@@ -139,7 +139,7 @@ def test_silent_inboxes_open_their_breakers_together_so_that_one_reconnect_is_en
     stage.now += 31
     for output in stage.late():
         stage.finish(output, Outcome.SILENT)
-    assert stage.broken == [Failure.SILENT] * 30 and len(stage.breaker.open) == 30
+    assert stage.broken == [BrokerFailure.SILENT] * 30 and len(stage.breaker.open) == 30
     stage.abandon(pipeline)
     stage.reopen(pipeline)
     before = len(stage.published)

@@ -10,7 +10,7 @@ from router.amqp.reader import Confirm
 from router.core.protocol.error_codes import cause
 from router.core.publishing import outputs
 from router.core.publishing.ledger import UnconfirmedOutputs
-from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outcomes import TABLE, BrokerFailure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
 from router.core.routing.delivery import Role, UndeliverableReason
 from tests.unit.router.core.making import SAMU, SDIS, XML, EasyPack, body, error, rules, when
@@ -300,7 +300,10 @@ def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
         (Step.REFUSE, Step.PUBLISH_NEXT, Step.RETURN_TO_SENDER), "report"
     )
     assert [publish.kind for publish in new] == ([expected[step]] if step in expected else [])
-    failures = {Step.OPEN_BREAKER: [Failure.SILENT], Step.RECONNECT: [Failure.NOT_STORED]}
+    failures = {
+        Step.OPEN_BREAKER: [BrokerFailure.SILENT],
+        Step.RECONNECT: [BrokerFailure.NOT_STORED],
+    }
     assert stage.broken == failures.get(step, [])
     assert (output.queue in stage.breaker.open) == (step is Step.OPEN_BREAKER)
     if new:

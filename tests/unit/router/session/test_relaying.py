@@ -13,7 +13,7 @@ from router.conversions.convert import Side
 from router.core.directory.clients import Client, Ordering
 from router.core.directory.sharing import Sharing, SharingPolicy, SharingRule
 from router.core.directory.vhost_view import Directory
-from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outcomes import TABLE, BrokerFailure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
 from router.core.publishing.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
 from router.core.routing.decisions import Relay
@@ -140,7 +140,7 @@ def test_each_outcome_of_a_cross_vhost_publish_triggers_the_action_in_the_outcom
         stage.finish(record, outcome)
     step = TABLE[kind, outcome]
     assert stage.acked == ([(1, 1, True)] if outcome is Outcome.CONFIRMED else [])
-    assert stage.broken == ([Failure.NOT_STORED] if step is Step.RECONNECT else [])
+    assert stage.broken == ([BrokerFailure.NOT_STORED] if step is Step.RECONNECT else [])
     if step is Step.REFUSE:
         assert stage.last.code == 501
     if step is Step.RETRY and kind is OutputKind.RELAY:

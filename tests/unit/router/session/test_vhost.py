@@ -14,7 +14,7 @@ from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.limits.quota import Use
 from router.core.publishing.duplicates import DuplicateWindow
-from router.core.publishing.outcomes import SCOPES, CircuitBreaker, Failure, Scope
+from router.core.publishing.outcomes import SCOPES, BrokerFailure, CircuitBreaker, Scope
 from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.delivery import DeliveryState, Role
 from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
@@ -78,9 +78,9 @@ class Slow:
         self.subscribed.append(queue)
 
 
-def run(play: Callable[[ConnectionScope], Awaitable[None]]) -> dict[Failure, int]:
+def run(play: Callable[[ConnectionScope], Awaitable[None]]) -> dict[BrokerFailure, int]:
     """Run one scope to its end; return what broke in it."""
-    broken = dict.fromkeys(Failure, 0)
+    broken = dict.fromkeys(BrokerFailure, 0)
 
     async def live() -> None:
         scope = ConnectionScope(broken, print)
@@ -108,21 +108,21 @@ def queues_of_a_lone_worker() -> Queues:
 # ---- one pair of connections ---------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("failure", Failure)
+@pytest.mark.parametrize("failure", BrokerFailure)
 def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(
-    failure: Failure,
+    failure: BrokerFailure,
 ) -> None:
     async def play(scope: ConnectionScope) -> None:
         assert scope.broke(failure, "why")
         assert scope.ended.done() is (SCOPES[failure] is Scope.SESSION)
 
-    assert run(play) == dict.fromkeys(Failure, 0) | {failure: 1}
+    assert run(play) == dict.fromkeys(BrokerFailure, 0) | {failure: 1}
 
 
 def test_only_the_first_failure_of_a_broker_session_is_counted() -> None:
     async def play(scope: ConnectionScope) -> None:
-        scope.broke(Failure.HEARTBEAT_MISSED, "first")
-        assert not scope.broke(Failure.CONNECTION_LOST, "its socket was cut")
+        scope.broke(BrokerFailure.HEARTBEAT_MISSED, "first")
+        assert not scope.broke(BrokerFailure.CONNECTION_LOST, "its socket was cut")
         assert await scope.ended == "first"
 
     assert sum(run(play).values()) == 1
@@ -190,12 +190,15 @@ def test_the_broker_session_executes_resubscribe_pause_alarm_and_reconnect_reque
         ):
             made._carry_out(request)
         assert not scope.blocked and not scope.ended.done()
-        made._carry_out(Broken(Failure.SILENT, "why"))
+        made._carry_out(Broken(BrokerFailure.SILENT, "why"))
         assert await scope.ended == "why"
         await asyncio.sleep(0)
         assert made.asked == [True, (True,), (False,), pipeline]
 
-    assert run(play) == dict.fromkeys(Failure, 0) | {Failure.BLOCKED: 1, Failure.SILENT: 1}
+    assert run(play) == dict.fromkeys(BrokerFailure, 0) | {
+        BrokerFailure.BLOCKED: 1,
+        BrokerFailure.SILENT: 1,
+    }
 
 
 def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probes() -> None:
@@ -306,7 +309,7 @@ def test_restarting_a_consumer_reopens_both_its_channels_and_forgets_unconfirmed
         pipeline = stage.pipeline()
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         stage.deliver(pipeline, message("a"), message("b"))
-        channels.restart(pipeline, Failure.CHANNEL_CLOSED)
+        channels.restart(pipeline, BrokerFailure.CHANNEL_CLOSED)
         await soon(lambda: bool(consuming.subscribed))
         assert not pipeline.restarting and len(pipeline.inputs) == len(pipeline.outputs) == 0
 

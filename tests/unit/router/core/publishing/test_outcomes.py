@@ -10,8 +10,8 @@ import pytest
 from router.core.publishing.outcomes import (
     SCOPES,
     TABLE,
+    BrokerFailure,
     CircuitBreaker,
-    Failure,
     Outcome,
     OutputKind,
     Scope,
@@ -69,20 +69,29 @@ def test_a_full_retry_queue_leads_to_parking_and_a_full_parking_queue_to_an_erro
 
 
 def test_every_kind_of_broker_failure_defines_what_must_be_restarted() -> None:
-    assert set(SCOPES) == set(Failure)
+    assert set(SCOPES) == set(BrokerFailure)
 
 
 def test_a_broker_alarm_restarts_nothing_and_a_channel_failure_restarts_only_one_consumer() -> None:
-    assert SCOPES[Failure.BLOCKED] is Scope.NOTHING
-    for failure in (Failure.CONSUMER_CANCELLED, Failure.CHANNEL_CLOSED, Failure.UNDELIVERABLE):
+    assert SCOPES[BrokerFailure.BLOCKED] is Scope.NOTHING
+    for failure in (
+        BrokerFailure.CONSUMER_CANCELLED,
+        BrokerFailure.CHANNEL_CLOSED,
+        BrokerFailure.UNDELIVERABLE,
+    ):
         assert SCOPES[failure] is Scope.PIPELINE
 
 
 @pytest.mark.parametrize(
     "failure",
-    (Failure.CONNECTION_LOST, Failure.HEARTBEAT_MISSED, Failure.SILENT, Failure.NOT_STORED),
+    (
+        BrokerFailure.CONNECTION_LOST,
+        BrokerFailure.HEARTBEAT_MISSED,
+        BrokerFailure.SILENT,
+        BrokerFailure.NOT_STORED,
+    ),
 )
-def test_a_broker_timeout_or_lost_connection_restarts_the_session(failure: Failure) -> None:
+def test_a_broker_timeout_or_lost_connection_restarts_the_session(failure: BrokerFailure) -> None:
     assert SCOPES[failure] is Scope.SESSION
 
 
