@@ -277,13 +277,17 @@ class Accepted(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Case:
-    """One type of content on the fast path. `check` takes the `message` object that holds it."""
+    """One type of content on the fast path.
+
+    `check` takes the `message` object, which holds the content in its field `attribute`.
+    """
 
     def __init__(
         self, model: str, due: list[str], parts: list[StructField], maker: StructMaker
     ) -> None:
         self.model = model
         self.alone = KnownWhole((model,))
+        self.attribute = parts[-1].attribute
         self._due = due
         self._parts = parts
         self._maker = maker
@@ -304,7 +308,10 @@ def _noted(struct: Any, note: Callable[[Any], None]) -> Any:
 
 
 class Acceptor:
-    """Validates the raw `content` of a message on the fast path. Not thread-safe."""
+    """Validates the raw `content` of a message on the fast path.
+
+    Threads may share an instance: a call that another has disturbed leaves it to the slow path.
+    """
 
     def __init__(self, header: Object, use_cases: Mapping[str, tuple[str, bool, Object]]) -> None:
         """Build one decoder for all types of content.
@@ -348,7 +355,7 @@ class Acceptor:
         try:
             # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none
             # is skipped here.
-            element_count = len(self._decode(content))
+            elements = self._decode(content)
             made = self._made.copy()
         except msgspec.DecodeError, ValueError, RecursionError:
             return None
@@ -357,14 +364,18 @@ class Acceptor:
 
         # Each element must have given one use case and then one message. Anything else means that a
         # use case is missing or that there are two, or that a field occurs twice.
-        if len(made) != 2 * element_count:
+        if len(made) != 2 * len(elements):
             return None
         models: tuple[str, ...] = ()
         unlisted: list[str] = []
-        for at in range(0, len(made), 2):
-            case = self._cases.get(type(made[at]))
-            message = made[at + 1]
-            if case is None or type(message) in self._cases or not case.check(message, unlisted):
+        for element in elements:
+            message = element.f0.f0.f0
+            use_case = made[2 * len(models)]
+            case = self._cases.get(type(use_case))
+            # `made` may hold what another thread has decoded.
+            if case is None or getattr(message, case.attribute) is not use_case:
+                return None
+            if not case.check(message, unlisted):
                 return None
             models = (*models, case.model) if models else case.alone
         return Accepted(models, bool(unlisted))

@@ -178,6 +178,25 @@ def test_the_fast_validator_returns_the_message_types_of_valid_content_and_none_
         assert accept(left) is None
 
 
+@pytest.mark.parametrize("own", (b'{"a":{"x":"wrong"}}', b'{"b":{"x":"1"}}', b"{}"))
+def test_the_fast_validator_never_gives_a_content_the_verdict_of_another_threads(
+    own: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The web server's threads share a pack, and may take turns just after a decoding."""
+    leaf = Object("leaf", {"x": Text(pattern="^1$")})
+    acceptor = Acceptor(Object("header"), {"a": ("A", False, leaf), "b": ("B", False, leaf)})
+    decode = acceptor._decode
+
+    def decode_then_switch(text: bytes) -> Any:
+        elements = decode(text)
+        acceptor._made.clear()  # a second thread ends its call
+        decode(content(b'{"a":{"x":"1"}}'))  # and a third begins one
+        return elements
+
+    monkeypatch.setattr(acceptor, "_decode", decode_then_switch)
+    assert acceptor.accept(content(own)) is None
+
+
 def test_the_fast_validator_does_not_accept_a_message_type_whose_header_it_cannot_check() -> None:
     leaf = Object("leaf", {"x": Number()})
     header = Object("header", {"id": Object("any", closed=False)}, frozenset(("id",)), closed=False)
