@@ -110,8 +110,8 @@ def _text_type(node: Text) -> Any:
     if node.codes is not None:
         valid = tuple(sorted(valid_codes(node)))
         return Literal[valid] if valid else None
-    has_own_time_pattern = node.date_time and node.pattern and not _is_model_date_time(node)
-    return None if has_own_time_pattern else str
+    has_own_pattern = node.pattern is not None and not _is_model_date_time(node)
+    return None if node.date_time and has_own_pattern else str
 
 
 def _is_model_date_time(node: Text) -> bool:

@@ -71,6 +71,7 @@ def test_the_fast_validator_checks_date_times_and_defers_those_with_a_custom_pat
     assert not decodes(Text(date_time=True), b'"2024-01-32T00:00:00Z"')
     # Left to the slow path.
     assert not decodes(Text(pattern="^2024", date_time=True), b'"2024-01-31T00:00:00Z"')
+    assert not decodes(Text(pattern="", date_time=True), b'"no date"')
 
 
 def test_the_fast_validator_finds_an_invalid_date_time_in_any_position() -> None:
