@@ -31,7 +31,7 @@ JSON_FAULT = {("$", "json")}
 
 
 def refused(whole: Any) -> set[tuple[str, str]]:
-    """Return the path and rule of a message's faults, checking that `Pack.check` agrees."""
+    """Return the path and rule of a message's faults, checking that `validate_content` agrees."""
     faults = pack().validate_message(dumped(whole)).faults
     assert set(faults_of(content_bytes(whole))) <= set(faults)
     return at(faults)

@@ -84,7 +84,8 @@ def test_unknown_codes_cause_warnings_in_every_element_of_the_content() -> None:
     ],
 )
 def test_the_code_list_check_returns_no_warnings_for_malformed_content(content: bytes) -> None:
-    assert pack().validate_content(content).warnings == ()
+    verdict = pack().validate_content(content)
+    assert verdict.faults and verdict.warnings == ()
 
 
 def test_a_warning_about_an_unknown_code_names_its_path_and_list_but_not_its_value() -> None:
