@@ -10,7 +10,7 @@
 name: hubex
 
 x-hubex: &hubex
-  image: hubex:5.0.0
+  image: hubex:6.0.0
   pull_policy: never # `certificates` builds it
   read_only: true
   cap_drop: [ALL]

@@ -8,7 +8,7 @@ hubex:
   vars:
     # What clients connect to. The broker's certificate names it.
     hubex_name: mq.example.org
-    hubex_wheel: "{{ inventory_dir }}/hubex-5.0.0-py3-none-any.whl"
+    hubex_wheel: "{{ inventory_dir }}/hubex-6.0.0-py3-none-any.whl"
     # `pilot` for a private authority, or the folder with the files of your PKI: "{{ inventory_dir }}/certificates".
     hubex_certificates: pilot
 

@@ -25,7 +25,7 @@ spec:
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
       containers:
         - name: hubex
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           # Vhosts, queues, users and rights: by the broker's directory, or else by the site's first one. Commands work
           # while this waits for the broker.
           command:

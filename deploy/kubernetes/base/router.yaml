@@ -35,7 +35,7 @@ spec:
           labelSelector: *router
       containers:
         - name: hubex
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           env:
             # One a replica: by itself the hub would start one for each core of the machine.
             - {name: HUBEX_WORKERS__COUNT, value: "1"}

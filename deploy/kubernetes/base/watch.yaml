@@ -39,7 +39,7 @@ spec:
       initContainers:
         # With an empty volume, it waits for the file of 5.0.0's Deployment as long as that runs.
         - name: await-file
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           command: [python3, -P, /run/script/watch_file.py, wait]
           env:
             - &file {name: HUBEX_WATCH__FILE, value: /var/lib/hubex/watch.sqlite}
@@ -53,7 +53,7 @@ spec:
             - &data {name: data, mountPath: /var/lib/hubex}
       containers:
         - name: hubex
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           args: [watch]
           env:
             - *file

@@ -35,7 +35,7 @@ spec:
                 - &scratch {name: scratch, mountPath: /tmp}
           containers:
             - name: hubex
-              image: hubex:5.0.0
+              image: hubex:6.0.0
               command:
                 - sh
                 - -euc

@@ -23,7 +23,7 @@ spec:
       initContainers:
         # The site's receivers and addresses go into the release's two configurations.
         - name: merge
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           command:
             - sh
             - -euc

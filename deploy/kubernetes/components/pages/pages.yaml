@@ -24,7 +24,7 @@ spec:
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 20}
       containers:
         - name: hubex
-          image: hubex:5.0.0
+          image: hubex:6.0.0
           args: [ihm]
           env:
             # It reads the directory from the broker as the watch does: a router's key would read every message.

@@ -23,7 +23,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: fetch
-              image: hubex:5.0.0
+              image: hubex:6.0.0
               # Behind a proxy, add --proxy=http://HOST:PORT, and its port to network.yaml.
               args: [pki, fetch, /run/sources, --ca=/run/trusted/ca.pem, --config-map=revocation-lists]
               env:
