@@ -20,6 +20,7 @@ from typing import Final
 
 from aiormq.abc import AbstractChannel, DeliveredMessage
 from pamqp.commands import Queue
+from pamqp.common import FieldTable
 
 from admin.parked.events import event_of, record
 from admin.parked.limits import read_danger, read_prefetch
@@ -50,6 +51,11 @@ SILENT_POLLS: Final = 20
 """A command that has just ended still counts as a reader for a moment. Nobody is told of that."""
 QUIET_SECONDS: Final = 0.5
 """After this long without a delivery, the messages that are still awaited may have expired."""
+CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": names.KEPT_MAX_MS}
+"""A reader holds its last message for the whole pass, so the broker's usual timeout is too short.
+
+After a timeout, RabbitMQ 4.3 takes the messages back, and an ack no longer deletes one.
+"""
 
 
 class Held:
@@ -155,7 +161,9 @@ class ParkedQueue:
             self._unsettled += 1
             self._arrived.put_nowait(message)
 
-        await self._channel.basic_consume(names.PARKED, take, timeout=RPC_TIMEOUT_SECONDS)
+        await self._channel.basic_consume(
+            names.PARKED, take, arguments=CONSUMER_ARGUMENTS, timeout=RPC_TIMEOUT_SECONDS
+        )
         self._consumers += 1
 
     async def _ask_queue(self) -> Queue.DeclareOk:
