@@ -8,10 +8,10 @@ from msgspec.structs import asdict, replace
 
 from tests.stored.databases import NOW, Database
 from tests.stored.values import with_known_fields
-from web.sandbox.recette import run, store
 from web.sandbox.recette.book import Book, Edition, RecetteCase, RecetteStep
 from web.sandbox.recette.confirmation import Confirmation, confirmation_of
-from web.sandbox.recette.run import Attempt, Remark, Run
+from web.sandbox.recette.run import Attempt, Cut, Remark, Run
+from web.sandbox.recette.store import RunStore
 from web.sandbox.recette.times import Time
 from web.sandbox.recette.values import Mark, Value, ValueOutcome
 from web.shared.database import RECETTE_STEPS
@@ -52,14 +52,12 @@ _OPERATORS_BOOK = Book(Edition("national", "c" * 64, "d" * 64), (_SHORT_CASE,))
 
 
 def open_store(file: Path) -> Any:
-    run_store = getattr(store, "RunStore", None) or store.Store  # its name in the first format
-    return closing(run_store(file.with_name("ihm.sqlite")))
+    return closing(RunStore(file.with_name("ihm.sqlite")))
 
 
 def _attempt_with_every_field() -> Attempt:
     path = "$.createCaseHealth.patient[0].age"
     why = ("L'âge diffère.", "The age differs.")
-    cut = getattr(run, "Cut", None)  # earlier formats have none
     return with_known_fields(
         Attempt,
         began_at=NOW - 90,
@@ -83,7 +81,7 @@ def _attempt_with_every_field() -> Attempt:
         content={"createCaseHealth": {"caseId": "case-in-run"}},
         times=[Time(("createCaseHealth", "decision", 0, "creation"), NOW - 86_400, NOW - 81)],
         status="Exercise",
-        cut=cut and cut(NOW - 82.5, 4),
+        cut=Cut(NOW - 82.5, 4),
         answered=["first-try"],
     )
 
