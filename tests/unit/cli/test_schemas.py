@@ -15,7 +15,7 @@ from router.settings.pack_folders import pack_folder, shipped_packs
 from tests.support.audit import actions_in
 from tests.support.shell import exit_status
 from tests.unit.validators.published_form import published, written, xsds
-from tests.unit.validators.support import content_bytes, own_message, valid
+from tests.unit.validators.support import case_of, content_bytes, own_message, valid
 from validators import load_pack
 
 Shell = Callable[..., tuple[int, list[str], list[str]]]
@@ -318,7 +318,8 @@ def test_schemas_import_takes_each_nomenclature_from_the_release_or_else_from_th
     made = load_pack(tmp_path / "packs" / "next")
     risks = [(each.code, each.label) for each in made.nomenclatures["HubSante.risque"]]
     assert risks == [("R01", "Feu"), ("R98", "Fumée épaisse")]
-    case = {"qualification": {"riskThreat": [{"code": "R98"}, {"code": "R02"}]}}
+    case = case_of(own_message())
+    case["qualification"]["riskThreat"] = [{"code": code, "label": ""} for code in ("R98", "R02")]
     (warning,) = made.use_cases["createCase"].validate(case).warnings
     assert warning.path == "$.qualification.riskThreat[1].code"
 

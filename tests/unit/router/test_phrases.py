@@ -47,7 +47,7 @@ def test_each_value_of_an_event_has_its_code(table, names):
 
 
 def test_each_state_that_an_action_gives_has_its_words():
-    assert {*STATE_AFTER.values()} - story._FATES.keys() == {State.LOST}
+    assert {*STATE_AFTER.values()} - story._STATE_WORDINGS.keys() == {State.LOST}
 
 
 def test_a_value_of_a_later_release_is_shown_as_it_is():
