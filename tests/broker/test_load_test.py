@@ -144,6 +144,9 @@ def test_a_load_test_passes_and_leaves_real_clients_and_the_watch_alone(
         assert watch.api.find([case["distributionID"]])
         forwarded = hub.events("forwarded")
         assert not watch.api.events(Query(sender=bench_client(0).id)).events
+        # The next test's watch reads the same stream, and would page for an unanswered case.
+        answer = recipient.message(sender, "Ack", about=case["distributionID"])
+        sender.receives(recipient.send(answer), "ack")
 
     assert [(step.due, step.arrived) for step in result.steps] == [(100, 100), (200, 200)]
     assert (result.highest_held_rate, result.circumstances.converted_clients) == (100, 1)

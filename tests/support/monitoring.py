@@ -9,6 +9,7 @@ import json
 import subprocess
 import threading
 import time
+import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -301,6 +302,9 @@ def _ready(port: int) -> bool:
     try:
         with opener().open(f"http://127.0.0.1:{port}/-/ready", timeout=2) as answer:
             return bool(answer.status == 200)
+    except urllib.error.HTTPError as not_ready:
+        not_ready.close()
+        return False
     except OSError:
         return False
 
