@@ -51,7 +51,7 @@ def parked_id(body: bytes, parked_at_ms: int, client_id: str) -> str:
 
 
 def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes) -> Delivery:
-    """Wrap the answer to `basic.get` in a `Delivery`."""
+    """Wrap a message of the parking queue in a `Delivery`."""
     # The role is arbitrary here: only a router's worker reads it.
     return Delivery(
         queue=names.PARKED,
@@ -88,7 +88,7 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
             expires_at_ms=0,
             content_type="?",
             body_bytes=len(body),
-            body_sha256=sha256(body).hexdigest(),
+            body_sha256=delivery.body_sha256,
         )
     parked_at = properties.number(names.HEADER_PARKED_AT)
     client_id = delivery.publisher
@@ -107,7 +107,7 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
         expires_at_ms=parked_at + lives if parked_at and lives else 0,
         content_type=properties.content_type or "",
         body_bytes=len(body),
-        body_sha256=sha256(body).hexdigest(),
+        body_sha256=delivery.body_sha256,
     )
 
 
