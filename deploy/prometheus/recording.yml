@@ -36,7 +36,7 @@ groups:
         # What a stream or its copy holds waits for nobody.
         expr: |
           max by (vhost, queue) (rabbitmq_detailed_queue_messages_ready{
-            queue=~"(hub|dispatch)[.].+", queue!~"hub[.](directory|cases|events|sandbox)([.]copy)?"})
+            queue=~"(hub|dispatch)[.].+", queue!~"hub[.](directory|cases|events|history|sandbox)([.].+)?"})
       - record: queue:consumers:max
         expr: max by (vhost, queue) (rabbitmq_detailed_queue_consumers{queue=~"(hub|dispatch)[.].+"})
       # The dispatch queues without a consumer, except those of test clients and blocked ones.

@@ -35,10 +35,15 @@ def alerts() -> list[dict[str, Any]]:
     return [rule for rule in rules() if "alert" in rule]
 
 
+def _filled_in(query: str) -> str:
+    """Choose "All" for the dashboard's variables, and a range for Grafana's own."""
+    return re.sub(r"\$(vhost|instance)", ".+", query).replace("$__rate_interval", "5m")
+
+
 def queries(dashboard: Path) -> list[str]:
-    """Every query of a dashboard, with Grafana's own variable for a range filled in."""
+    """Return every query of a dashboard."""
     targets = [target for panel in load(dashboard)["panels"] for target in panel.get("targets", ())]
-    return [target["expr"].replace("$__rate_interval", "5m") for target in targets]
+    return [_filled_in(target["expr"]) for target in targets]
 
 
 def tiles() -> list[dict[str, Any]]:
@@ -48,11 +53,8 @@ def tiles() -> list[dict[str, Any]]:
 
 
 def tile_queries() -> dict[str, str]:
-    """Return each tile's query by its title, with "All" chosen for the dashboard's variables."""
-    return {
-        tile["title"]: re.sub(r"\$(vhost|instance)", ".+", tile["targets"][0]["expr"])
-        for tile in tiles()
-    }
+    """Return each tile's query by its title."""
+    return {tile["title"]: _filled_in(tile["targets"][0]["expr"]) for tile in tiles()}
 
 
 def tool(*command: str | Path, timeout_seconds: float = 60) -> str:

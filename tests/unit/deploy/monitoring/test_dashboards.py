@@ -8,7 +8,9 @@ from typing import Any
 
 import pytest
 
+from admin.topology.desired import desired_vhosts
 from router.observe.catalogue import BY_NAME
+from tests.unit.admin.topology.support import A, config_in, version
 from tests.unit.deploy.monitoring.deployed import (
     DASHBOARDS,
     PROMETHEUS,
@@ -87,7 +89,7 @@ def test_every_tile_shows_the_present_and_is_not_green_without_data() -> None:
 
 
 @needs_monitoring
-def test_tiles_count_no_stream_and_keep_no_value_once_the_hub_is_dead(tmp_path: Path) -> None:
+def test_no_panel_counts_a_stream_and_no_tile_keeps_a_value_of_a_dead_hub(tmp_path: Path) -> None:
     """tests/deployed/test_compose.py asks the same queries about a real hub."""
     for_ten_minutes = {
         'up{job="hubex"}': "1",
@@ -104,10 +106,12 @@ def test_tiles_count_no_stream_and_keep_no_value_once_the_hub_is_dead(tmp_path: 
         'rabbitmq_connections{instance="a"}': "9",
         'rabbitmq_global_messages_unroutable_dropped_total{instance="a"}': "0",
     }
-    depths = {"hub.events": "4685", "hub.directory.copy": "1", "hub.parked": "0", "a.message": "3"}
-    for queue, state in itertools.product(depths, ("ready", "unacked")):
+    queues = [queue for vhost in desired_vhosts(config_in(), version(A)) for queue in vhost.queues]
+    depths = {queue.name: "4685" for queue in queues if queue.stream_max_bytes}
+    depths |= {"hub.directory.copy": "1", "hub.parked": "0", "a.message": "3"}
+    for queue, state in itertools.product(depths, ("", "_ready", "_unacked")):
         labels = f'{{instance="a",vhost="v",queue="{queue}"}}'
-        for_ten_minutes[f"rabbitmq_detailed_queue_messages_{state}{labels}"] = depths[queue]
+        for_ten_minutes[f"rabbitmq_detailed_queue_messages{state}{labels}"] = depths[queue]
     alive = dict.fromkeys(tile_queries(), 0.0) | {
         "Workers ready": 2,
         "Messages per second": 1,
@@ -124,6 +128,8 @@ def test_tiles_count_no_stream_and_keep_no_value_once_the_hub_is_dead(tmp_path: 
         for moment, shown in (("10m", alive), ("12m", dead)):
             samples = [{"labels": "{}", "value": shown[title]}] if title in shown else []
             checks.append({"expr": query, "eval_time": moment, "exp_samples": samples})
+    for query in itertools.chain.from_iterable(map(queries, DASHBOARDS)):
+        checks.append({"expr": f"({query}) == 4685", "eval_time": "10m", "exp_samples": []})
     series = [
         {"series": name, "values": f"{values}x10 stale"} for name, values in for_ten_minutes.items()
     ]
