@@ -107,7 +107,8 @@ def test_no_panel_counts_a_stream_and_no_tile_keeps_a_value_of_a_dead_hub(tmp_pa
         'rabbitmq_global_messages_unroutable_dropped_total{instance="a"}': "0",
     }
     queues = [queue for vhost in desired_vhosts(config_in(), version(A)) for queue in vhost.queues]
-    depths = {queue.name: "4685" for queue in queues if queue.stream_max_bytes}
+    stream_depth = "4685"  # no other series has this value
+    depths = {queue.name: stream_depth for queue in queues if queue.stream_max_bytes}
     depths |= {"hub.directory.copy": "1", "hub.parked": "0", "a.message": "3"}
     for queue, state in itertools.product(depths, ("", "_ready", "_unacked")):
         labels = f'{{instance="a",vhost="v",queue="{queue}"}}'
@@ -129,7 +130,8 @@ def test_no_panel_counts_a_stream_and_no_tile_keeps_a_value_of_a_dead_hub(tmp_pa
             samples = [{"labels": "{}", "value": shown[title]}] if title in shown else []
             checks.append({"expr": query, "eval_time": moment, "exp_samples": samples})
     for query in itertools.chain.from_iterable(map(queries, DASHBOARDS)):
-        checks.append({"expr": f"({query}) == 4685", "eval_time": "10m", "exp_samples": []})
+        shows_a_stream = f"({query}) == {stream_depth}"
+        checks.append({"expr": shows_a_stream, "eval_time": "10m", "exp_samples": []})
     series = [
         {"series": name, "values": f"{values}x10 stale"} for name, values in for_ten_minutes.items()
     ]
