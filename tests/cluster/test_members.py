@@ -93,10 +93,11 @@ def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(
         f"ok = ra:force_delete_server(quorum_queues, {{'{VHOST}_{lost}', node()}}),"
         "ok = ra:force_delete_server(coordination, {rabbit_stream_coordinator, node()}).",
     )
-    # Three queues, and without their coordinator all three streams: cases, directory and events.
+    # Three queues, and without their coordinator all five streams: cases, directory, events, and
+    # the history's two.
     wait_health(
         hub,
-        f"members {node.name}: queues and streams without their member here: 6, such as {deleted}",
+        f"members {node.name}: queues and streams without their member here: 8, such as {deleted}",
     )
     line = f"+ [{VHOST}] members on {node.name}: 4, such as that of {deleted}"
     assert line in hub.hubex("topology", "plan", "--config", str(hub.config)).stdout
