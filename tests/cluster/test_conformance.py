@@ -351,7 +351,8 @@ def test_the_documentation_lists_the_versions_and_settings_of_the_libraries_that
         settings, advice, *_ = (line for line in lines if line.startswith(f"| {name} |"))
         assert settings.startswith(f"| {name} | {version} |")
         source = (PROGRAMS / program).read_text()
-        for setting in re.findall("`(.+?)`", settings + advice):
+        for never, setting in re.findall("(never |jamais )?`(.+?)`", settings + advice):
             # An ellipsis stands for the caller's own arguments.
             pattern = re.escape(setting).replace("…", ".+")
-            assert re.search(pattern, source, re.IGNORECASE), f"{program} lacks {setting}"
+            is_used = re.search(pattern, source, re.IGNORECASE) is not None
+            assert is_used != bool(never), f"{program} does not follow: {never}{setting}"
