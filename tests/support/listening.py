@@ -13,20 +13,23 @@ Listener = tuple[str, int]
 
 
 def free_port() -> int:
-    """One of loopback."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        port: int = server.getsockname()[1]
-        return port
+    """Reserve a port of loopback. It refuses connections until a server listens on it.
+
+    A released port could be given to any other socket before its server has started. So it stays
+    bound, which hinders no server that sets SO_REUSEADDR.
+    """
+    held = socket.socket()
+    atexit.register(held.close)
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(("127.0.0.1", 0))
+    port: int = held.getsockname()[1]
+    return port
 
 
 @cache
 def closed_port() -> int:
-    """Return a port of loopback that refuses connections, because this process holds it unused."""
-    held = socket.socket()
-    atexit.register(held.close)
-    held.bind(("127.0.0.1", 0))
-    port: int = held.getsockname()[1]
-    return port
+    """Return a port of loopback that refuses connections."""
+    return free_port()
 
 
 def has_ipv6_loopback() -> bool:
