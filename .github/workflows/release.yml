@@ -16,7 +16,7 @@ jobs:
   long:
     name: Long tests
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     container:
       image: python:3.14-bookworm
       options: --privileged --init --shm-size 1g # as in ci.yml
