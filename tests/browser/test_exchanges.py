@@ -1,7 +1,6 @@
 """The pages of exchanges and of the robot, on a history that the test fills, without a broker."""
 
 import re
-import socket
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -20,7 +19,7 @@ from router.observe.events import MessageEvent
 from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.ihm import enter
-from tests.support.listening import free_port
+from tests.support.listening import closed_port, free_port
 from tests.support.lone_site import Site, served
 from tests.support.waiting import wait_until
 from tests.unit.validators.support import pack
@@ -53,15 +52,13 @@ def pages(
         return version
 
     monkeypatch.setattr(parties, "directory_in_force", directory_in_force)
-    with socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
-        away = {"port": deaf.getsockname()[1]}
-        table: dict[str, Any] = dict.fromkeys(("broker", "http", "watch"), away)
-        table["ihm"] = {"port": free_port(), "vhosts": list(SANDBOX), "robots": [ROBOT]}
-        file = tmp_path_factory.mktemp("exchanges") / "hubex.toml"
-        file.write_text(settings_toml(table))
-        with served(load_config(file, {})) as site:
-            yield site
+    away = {"port": closed_port()}
+    table: dict[str, Any] = dict.fromkeys(("broker", "http", "watch"), away)
+    table["ihm"] = {"port": free_port(), "vhosts": list(SANDBOX), "robots": [ROBOT]}
+    file = tmp_path_factory.mktemp("exchanges") / "hubex.toml"
+    file.write_text(settings_toml(table))
+    with served(load_config(file, {})) as site:
+        yield site
 
 
 @pytest.fixture

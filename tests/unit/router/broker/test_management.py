@@ -23,6 +23,7 @@ from router.broker.management import (
     Unreachable,
     UnusableAnswer,
 )
+from tests.support.listening import closed_port
 
 SECRET = "pa55:Wörd"
 
@@ -180,9 +181,7 @@ def test_a_management_response_that_is_not_json_raises_unreachable(
 
 
 def test_a_closed_management_port_raises_unreachable() -> None:
-    with socket.socket() as unused:
-        unused.bind(("127.0.0.1", 0))
-        port = unused.getsockname()[1]
+    port = closed_port()
     with pytest.raises(
         Unreachable, match=f"127.0.0.1:{port} cannot be reached: Connection refused"
     ) as caught:
