@@ -55,6 +55,9 @@ try_readme bookworm 'git -c advice.detachedHead=false clone --quiet /srv/hubex.b
 echo "== Debian unstable: its own Python, no git, no package lists, umask 077, and an unusual path"
 make_debian sid python3,ca-certificates
 find "$scratch/sid/var/lib/apt/lists" -type f -delete
+# The index of unstable expires within a week, and a mirror's copy may be older. debootstrap has just made this system
+# from that copy. apt still checks its signature.
+echo 'Acquire::Check-Valid-Until "false";' >"$scratch/sid/etc/apt/apt.conf.d/99old-mirror"
 git archive --prefix="Téléchargements/hubex (1)/" HEAD >"$scratch/sid/srv/hubex.tar"
 try_readme sid 'umask 077; tar -xf /srv/hubex.tar; cd "Téléchargements/hubex (1)"'
 
