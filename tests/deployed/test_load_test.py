@@ -72,7 +72,7 @@ def test_a_load_test_finds_a_rate_and_loses_nothing_while_a_machine_dies_and_a_r
 
     log = hub.folder / "bench.log"
     log.write_text("")
-    bench = start_bench(hub, "--p99-ms 30000", f"{rising.highest_held_rate / 2:g}", 90)
+    bench = start_bench(hub, "--p99-ms 45000", f"{rising.highest_held_rate / 2:g}", 120)
 
     def wait_for_second(second: int) -> None:
         # The bench prints a line for each second.
@@ -81,7 +81,8 @@ def test_a_load_test_finds_a_rate_and_loses_nothing_while_a_machine_dies_and_a_r
     wait_for_second(15)
     # The hub's name has three addresses, and this machine has the first.
     hub.power_off("mq1")
-    wait_for_second(45)
+    # So late, the new router cannot hide that the remaining one failed to take over in time.
+    wait_for_second(60)
     hub.on("mq3", "systemctl start hubex")
     steady = result_of(hub, bench)
 
