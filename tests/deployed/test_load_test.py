@@ -81,7 +81,7 @@ def test_a_load_test_finds_a_rate_and_loses_nothing_while_a_machine_dies_and_a_r
     wait_for_second(15)
     # The hub's name has three addresses, and this machine has the first.
     hub.power_off("mq1")
-    # So late, the new router cannot hide that the remaining one failed to take over in time.
+    # The router on mq2 has these 45 s to take over alone.
     wait_for_second(60)
     hub.on("mq3", "systemctl start hubex")
     steady = result_of(hub, bench)
