@@ -51,7 +51,7 @@ spec:
             timeoutSeconds: 5 # as above
             periodSeconds: 5 # half the usual: a rolling update waits no longer than it must
           resources:
-            # 0.14 ms of CPU a message: room for 1800 messages/s. No limit, because a quota would stop
+            # Enough for the traffic of docs/how-to/scale.md#sizes. No limit, because a quota would stop
             # the process in the middle of a burst.
             requests: {cpu: 250m, memory: 768Mi}
             # 180 MiB, and 128 MiB of messages in hand for each vhost: four of them. With more, `hubex health` says what
