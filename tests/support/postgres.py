@@ -12,7 +12,7 @@ from typing import Final
 
 import psutil
 
-from deploy.local.ports import free_base_port
+from tests.support.listening import free_port
 from tests.support.needs import POSTGRESQL, need, postgresql_programs
 from tests.support.waiting import wait_until
 
@@ -25,7 +25,7 @@ class Postgres:
     """One server. Each outage is a context manager, after which the server works again."""
 
     def __init__(self, folder: Path) -> None:
-        self.port = free_base_port(HOST)
+        self.port = free_port()
         self._folder = folder
         self._programs = max(postgresql_programs())
         # PostgreSQL refuses to run as root.
