@@ -69,22 +69,23 @@ def site(newer_image: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         yield made
 
 
+def is_traced(site: Site, identifier: str) -> bool:
+    return "forwarded and confirmed" in site.run(f"hubex trace {identifier} --json || true")
+
+
 def test_the_upgrade_updates_every_container_and_keeps_unread_messages_and_traces(
     site: ComposeSite,
 ) -> None:
-    def is_traced() -> bool:
-        return "forwarded and confirmed" in site.run(f"hubex trace {identifier} --json || true")
-
     assert LAST_RELEASE in site.run("on router hubex --version")
     with unread_messages(site.start_clients("--unread"), site.run):
         said = site.run(f"hubex send - --as {SENDER} --to {RECIPIENT} --fresh <sample.json")
         identifier = re.findall(rf"sent ({SENDER}_\S+)", said)[0]
-        eventually("the watch has the trace", is_traced)
+        eventually("the watch has the trace", lambda: is_traced(site, identifier))
         with site.traffic():
             site.check_out(site.checkout_of(NEWER), NEWER)
             site.run(commands("--force-recreate"))
             site.wait_whole()
-    assert is_traced()
+    assert is_traced(site, identifier)
     for part in ("router", "watch", "ihm"):
         assert NEWER in site.run(f"on {part} hubex --version")
     facts = site.run("rabbitmqctl eval 'ets:lookup(hubex_node, {fact, modules}).'")
